@@ -81,7 +81,7 @@ def cluster(
 def check_no_handover(started: harness.Cluster) -> None:
     """All members share one machine, so no load may make the leader step aside as slow (core M14)."""
     for server in started.servers:
-        if "alone is slow" in server.output.text():
+        if server.output and "alone is slow" in server.output.text():
             raise _h2load.Failed(f"{server.name} has handed its leadership over as slow")
 
 

@@ -97,6 +97,7 @@ std::string own_address_towards(const std::string& host) {
     const SocketAddress remote = socket_address_of(address);
     if (remote == nullptr || env::Address{address}.is_loopback()) continue;
     const Descriptor probe(::socket(remote->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+    if (probe.get() < 0) continue;  // the kernel lacks this protocol
     if (::connect(probe.get(), remote->ai_addr, remote->ai_addrlen) != 0) continue;
     sockaddr_storage storage{};
     auto* const local = reinterpret_cast<sockaddr*>(&storage);
