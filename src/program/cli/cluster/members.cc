@@ -151,9 +151,9 @@ Result<std::string> add_member(const Client& client, const Arguments& arguments,
   const std::string common =
       fmt::format("--name {} --initial-cluster-state existing --initial-cluster", shell_word(name));
   return fmt::format(
-      "{}start it with an empty data directory, its own addresses, and the flags of one of these commands:\n"
-      "  witan serve {} {} --peer-advertise {}\n  witan etcd {} {} --initial-advertise-peer-urls {}\n{}"
-      "a server with a cluster file needs none of these steps, and takes this place by itself\n",
+      "{}start it with an empty data directory, its own addresses, and its --cluster or the flags of one of these "
+      "commands:\n"
+      "  witan serve {} {} --peer-advertise {}\n  witan etcd {} {} --initial-advertise-peer-urls {}\n{}",
       change_report(added, added.islearner() ? "added as a learner" : "added as a voter", false), common,
       shell_word(without_schemes(cluster)), shell_word(without_schemes(added.peerurls(0))), common, shell_word(cluster),
       shell_word(added.peerurls(0)),
