@@ -26,7 +26,8 @@ set(WITAN_ALL_MODULES
     client/connection recipes/messaging recipes/tasks recipes/configuration recipes/placement recipes/mirror
     client/library
     simulation/verify simulation/sim
-    program/migrate/zookeeper program/migrate/etcd program/archive program/settings program/cli program/server
+    program/migrate/zookeeper program/migrate/etcd program/archive program/buckets
+    program/settings program/cli program/server
     program/main)
 foreach(module IN LISTS WITAN_ALL_MODULES)
   add_subdirectory(src/${module})

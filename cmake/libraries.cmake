@@ -3,7 +3,7 @@
 #
 #   fmt::fmt  absl::<name>  protobuf::libprotobuf  witan::nghttp2  witan::isal  witan::zstd  witan::zlib
 #   witan::snappy  witan::jemalloc  witan::json and witan::url (of Boost)  witan::re2  witan::ldns
-#   OpenSSL::SSL  witan::crypt  witan::yaml  witan::gssapi  witan::krb5
+#   OpenSSL::SSL  witan::crypt  witan::yaml  witan::gssapi  witan::krb5  witan::pugixml  witan::curl_headers
 #   Boost::headers (Asio, Beast; header only)  spdlog::spdlog  CLI11::CLI11  tomlplusplus::tomlplusplus
 #   GTest::gmock (tests have it already)  benchmark::benchmark
 
@@ -44,6 +44,10 @@ if(PROJECT_IS_TOP_LEVEL)
   witan_pkg_config(gssapi krb5-gssapi)
   witan_pkg_config(krb5 krb5)
   witan_pkg_config(re2 re2)
+  witan_pkg_config(pugixml pugixml)
+  pkg_check_modules(witan_curl REQUIRED libcurl>=7.88)
+  add_library(witan::curl_headers INTERFACE IMPORTED) # the program loads libcurl when it needs a bucket
+  target_include_directories(witan::curl_headers INTERFACE ${witan_curl_INCLUDE_DIRS})
   set_target_properties(PkgConfig::witan_re2 PkgConfig::witan_gssapi PkgConfig::witan_krb5
                         PROPERTIES INTERFACE_COMPILE_OPTIONS "")
 endif()

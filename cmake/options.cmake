@@ -88,7 +88,7 @@ endif()
 set(WITAN_UNFUZZED_MODULES foundation/os core/node client/connection client/library simulation/verify simulation/sim
     program/cli program/server program/main)
 # The speed of these modules matters little, so they are optimised less.
-set(WITAN_COLD_MODULES services/watches program/cli program/settings program/server program/main)
+set(WITAN_COLD_MODULES services/watches program/buckets program/cli program/settings program/server program/main)
 if(WITAN_SANITIZE)
   list(APPEND WITAN_COLD_MODULES foundation/os client/library)
 endif()

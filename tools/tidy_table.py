@@ -115,6 +115,7 @@ MODULES = {
         headers("core/store", "snapshot", "stamp_lead", "store"),
         ("protobuf", "zstd"),
     ),
+    "program/buckets": Module((BASE, ENV, WIRE, OS), libraries=("curl", "pugixml", "posix")),
     CLI: Module((ANYTHING,), libraries=("protobuf", "posix")),
     SETTINGS: Module((ANYTHING,), libraries=("toml++", "re2", "yaml")),
     SERVER: Module((ANYTHING,)),
@@ -150,6 +151,8 @@ LIBRARIES = {
     "boost/beast": "beast",
     "boost/json": "json",
     "boost/url": "url",
+    "curl/": "curl",
+    "pugixml": "pugixml",
     "gssapi/": "gssapi",
     "ldns/": "ldns",
     "re2/": "re2",
@@ -202,7 +205,8 @@ PRECOMPILED = {
 
 # Modules with threads. The client library has blocking functions that may be called from any thread, and the commands
 # of cli call these functions while they wait for signals. Each watch blocks a thread while its handler runs.
-THREADED = (OS, LIBRARY, CLI, WATCHES)
+# The threads of an archiver share one bucket.
+THREADED = (OS, LIBRARY, CLI, WATCHES, "program/buckets")
 
 # Standard headers with access to the system, and the modules that may include them.
 SYSTEM_HEADERS = {

@@ -12,7 +12,8 @@ set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "coordination service for clients of etcd,
 set(CPACK_DEBIAN_DEB_SERVER_PACKAGE_NAME witan)
 set(CPACK_DEBIAN_DEB_SERVER_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_DEB_SERVER_DESCRIPTION "The server and the agent with their systemd units, and the command line.")
-set(CPACK_DEBIAN_DEB_SERVER_PACKAGE_DEPENDS "passwd, tzdata") # tzdata: the time zones of schedules
+# libcurl4 is loaded for a bucket, and tzdata has the time zones of schedules.
+set(CPACK_DEBIAN_DEB_SERVER_PACKAGE_DEPENDS "ca-certificates, libcurl4, passwd, tzdata")
 set(CPACK_DEBIAN_DEB_SERVER_PACKAGE_CONTROL_EXTRA conffiles postinst prerm postrm)
 list(TRANSFORM CPACK_DEBIAN_DEB_SERVER_PACKAGE_CONTROL_EXTRA PREPEND "${CMAKE_CURRENT_LIST_DIR}/")
 

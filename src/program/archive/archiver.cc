@@ -91,7 +91,8 @@ Result<> Archiver::resume(const FileEnd& position) {
   if (!end && end.error().code != Code::Corrupt) return end.error();
   if (!end) options_.report("damage", end.error().message);
 
-  const bool has_full = full != nullptr && end && is_whole(files, *full);
+  bool has_full = false;
+  if (full != nullptr && end) has_full = TRY(is_whole(files, *full));
   end_ = end.value_or(position);
   first_index_ = last == nullptr ? position.name.end.index : last->end.index;
   full_.reset();
@@ -107,12 +108,13 @@ Result<> Archiver::resume(const FileEnd& position) {
   return {};
 }
 
-bool Archiver::is_whole(const Files& files, const FileName& full) const {
+Result<bool> Archiver::is_whole(const Files& files, const FileName& full) const {
   Files needed = continuation_of(files, full);
   needed.push_back(full);
   for (const FileName& file : needed) {
     const Result<FileEnd> read = read_blocks(folder_, file, nullptr);
     if (read) continue;
+    if (read.error().code == Code::Unavailable) return read.error();
     options_.report("damage", read.error().message + "; a new full backup follows");
     return false;
   }
@@ -121,7 +123,8 @@ bool Archiver::is_whole(const Files& files, const FileName& full) const {
 
 void Archiver::set_full(const FileName& full) {
   full_ = full;
-  full_bytes_ = size_of(folder_, full).value_or(0);
+  const Result<uint64_t> bytes = size_of(folder_, full);
+  full_bytes_ = bytes ? std::optional(*bytes) : std::nullopt;
 }
 
 Result<> Archiver::check_files() {
@@ -130,6 +133,8 @@ Result<> Archiver::check_files() {
   const Files rest = continuation_of(files, *full_);
   const bool has_entries = (rest.empty() ? *full_ : rest.back()).end.index >= end().index;
   const Result<uint64_t> bytes = size_of(folder_, *full_);
+  if (!bytes && bytes.error().code == Code::Unavailable) return bytes.error();
+  if (bytes && !full_bytes_) full_bytes_ = *bytes;
   if (has_entries && bytes && *bytes == full_bytes_) return {};
   options_.report("damage", fmt::format("files in {} were removed or cut; a new full backup follows", folder_.path));
   full_.reset();

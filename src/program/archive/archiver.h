@@ -57,8 +57,9 @@ class Archiver {
   Result<> begin_history(uint64_t present);
   // Continues after the files of the history of `position`, or at `position` if there are none.
   Result<> resume(const FileEnd& position);
-  // Reads a full backup and the files that continue it. Reports the first damage.
-  bool is_whole(const Files& files, const FileName& full) const;
+  // Reads a full backup and the files that continue it. Reports the first damage. Error: Unavailable, for the
+  // outage of a bucket.
+  Result<bool> is_whole(const Files& files, const FileName& full) const;
   void set_full(const FileName& full);
   Result<Copied> copy_entries(FileEnd position);
   Result<> record_gap(FileEnd position);
@@ -72,10 +73,10 @@ class Archiver {
 
   FileEnd end_;
   uint64_t first_index_ = 0;
-  uint64_t chain_start_ = 0;      // the archive has all entries from here to end_
-  std::optional<FileName> full_;  // the newest one
-  uint64_t full_bytes_ = 0;       // the size of its file
-  WallTime now_;                  // of the last read_position()
+  uint64_t chain_start_ = 0;            // the archive has all entries from here to end_
+  std::optional<FileName> full_;        // the newest one
+  std::optional<uint64_t> full_bytes_;  // the size of its file, from the first successful look
+  WallTime now_;                        // of the last read_position()
   WallTime noted_;
   WallTime full_failed_;
   int full_failures_ = 0;  // in a row

@@ -190,7 +190,9 @@ Error Replayer::unreachable(Target target) const {
 Result<Files> Replayer::list_again(uint64_t history) {
   Files files = TRY(list_histories(folder_))[history];
   const auto oldest = std::ranges::find_if(files, [this](const FileName& file) {
-    return file.kind == FileName::Kind::Full && size_of(folder_, file).has_value();
+    if (file.kind != FileName::Kind::Full) return false;
+    const Result<uint64_t> bytes = size_of(folder_, file);
+    return bytes || bytes.error().code == Code::Unavailable;
   });
   if (oldest != files.end()) retained_from_ = oldest->end.index;
   return files;

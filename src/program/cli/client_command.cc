@@ -38,6 +38,7 @@ std::string how_to_connect(const Connection& connection) {
 constexpr const char* kHowToLogIn = "\n--user NAME:PASSWORD names a user of the cluster.";
 
 std::string advice_for(const Connection& connection, const Error& error) {
+  if (error.message.contains("s3://")) return {};  // the cluster is not the cause
   if (error.message.ends_with("user name is empty")) return kHowToLogIn;
   if (error.message.ends_with("invalid auth token")) return "\n`witan auth login` prints a new token.";
   if (error.message.ends_with("permission denied")) {

@@ -372,7 +372,9 @@ CLI::App* declare_restore(CLI::App& app, RestoreArguments& arguments) {
       "For other dialects, append the command of the server: `-- etcd FLAGS`, `-- zookeeper zoo.cfg` or\n"
       "`-- consul agent FLAGS`.\n");
   restore->get_formatter()->column_width(38);
-  restore->add_option("FILE", arguments.options.file, "a file of `witan backup`, or a directory of `witan archive`")
+  restore
+      ->add_option("FILE", arguments.options.file,
+                   "a file of `witan backup`, or a directory of `witan archive`; also s3://")
       ->required();
   restore->add_option("--to", arguments.to, "the moment in an archive (default: the newest one)")
       ->type_name(std::string(cli::kMomentHelp));

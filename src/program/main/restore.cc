@@ -7,6 +7,7 @@
 
 #include "program/cli/cluster/backup_file.h"
 #include "program/cli/cluster/contents.h"
+#include "program/cli/recovery/backup_place.h"
 #include "program/main/restore_archive.h"
 #include "program/server/node_options.h"
 
@@ -42,13 +43,26 @@ Result<node::Backup> read_backup_file(const Restore& options, env::Disk& disk) {
   return node::Backup{.store = std::move(contents.store), .checksum = std::move(contents.checksum)};
 }
 
+struct RestoreSource {
+  node::Backup backup;
+  bool is_archive = false;
+};
+
+Result<RestoreSource> read_source(const Restore& options, env::Disk& local, RestoreReport& report) {
+  std::unique_ptr<env::Disk> bucket;
+  if (cli::is_bucket_url(options.file)) bucket = TRY(cli::disk_of(options.file));
+  env::Disk& disk = bucket ? *bucket : local;
+  const bool is_archive = TRY(cli::is_folder(disk, options.file));
+  return RestoreSource{TRY(is_archive ? read_archive(options, disk, report) : read_backup_file(options, disk)),
+                       is_archive};
+}
+
 }  // namespace
 
 Result<node::Backup> read_for_founding(const Restore& options, env::Disk& disk, const Logger& log) {
   log.info("no member answers, so {} is read for a new cluster", options.file);
   RestoreReport report;
-  const bool is_archive = disk.list(options.file).has_value();
-  node::Backup backup = TRY(is_archive ? read_archive(options, disk, report) : read_backup_file(options, disk));
+  node::Backup backup = TRY(read_source(options, disk, report)).backup;
   const OldClientPlan plan = plan_for_old_clients(*backup.store, 0, options.sessions, report.archive_ends);
   backup.revision_bump = plan.revision_bump;
   backup.plan = plan.steps;
@@ -78,10 +92,7 @@ Result<std::string> restore(const Restore& options, const node::DiskContext& con
   const auto finish = [&](const char* last_line) {
     return options.json ? report.json.close('}').take() + '\n' : text + last_line;
   };
-  const bool is_archive = context.disk.list(options.file).has_value();
-  node::Backup backup =
-      TRY(is_archive ? read_archive(options, context.disk, report) : read_backup_file(options, context.disk));
-
+  auto [backup, is_archive] = TRY(read_source(options, context.disk, report));
   text += describe(options, *backup.store);
   cli::write_contents(report.json, *backup.store);
   if (!options.target)

@@ -14,6 +14,7 @@
 #include "program/cli/cluster/backup_file.h"
 #include "program/cli/cluster/calls.h"
 #include "program/cli/cluster/contents.h"
+#include "program/cli/recovery/backup_place.h"
 #include "program/cli/terminal.h"
 #include "program/migrate/etcd/export.h"
 
@@ -23,6 +24,8 @@ namespace {
 constexpr std::string_view kBackupHelp = R"(Examples:
   witan backup /var/backups/witan.db
       saves all data of the cluster; `witan restore` makes a new cluster from the file
+  witan backup s3://backups/witan.db
+      uploads the file, with the endpoint and the credentials in the variables or files of AWS
   witan backup backup.db --data-dir /var/lib/zookeeper
       reads the files of a running or stopped member, which then needs no etcd port
   witan backup etcd.db --endpoints OLD:2379
@@ -60,21 +63,54 @@ Result<Download> copy_from_directory(std::string directory, env::File& file, Pro
   return Download{bytes, store->revision().value};
 }
 
+// A backup that gets its name only when it is complete, on this machine or in a bucket.
+class NewBackup {
+ public:
+  Result<> create(const std::string& path) {
+    path_ = path;
+    if (!is_bucket_url(path)) {
+      local_ = TRY(os::PartFile::create(path));
+      return {};
+    }
+    bucket_ = TRY(disk_of(path));
+    // This request also shows a wrong key or bucket before the download.
+    const bool is_taken = TRY(is_folder(*bucket_, path));
+    if (is_taken || path.ends_with('/') || path.ends_with(".part")) {
+      return fail(Code::Invalid, path + " is no name for a backup: name a file, such as s3://BUCKET/witan.db");
+    }
+    upload_ = TRY(bucket_->open(path + ".part", env::OpenMode::Create));
+    return {};
+  }
+  env::File& file() { return local_ ? local_->file() : *upload_; }
+  Result<> publish(Progress& progress) {
+    if (local_) return local_->publish();
+    progress.show("uploading the backup");
+    return bucket_->rename(path_ + ".part", path_);
+  }
+
+ private:
+  std::string path_;
+  std::unique_ptr<os::PartFile> local_;  // null: the next two are set
+  std::unique_ptr<env::Disk> bucket_;
+  std::unique_ptr<env::File> upload_;
+};
+
 Result<std::string> save_backup(const Client& client, const Arguments& arguments, bool json) {
   const std::string path = arguments.text("FILE");
   const std::string directory = arguments.text("--data-dir");
   const WallTime begun = os::Loop("clock").wall();
   Progress progress;
-  const auto part = TRY(os::PartFile::create(path));
-  const Download download = TRY(directory.empty() ? download_snapshot(client, part->file(), progress)
-                                                  : copy_from_directory(directory, part->file(), progress));
-  const bool is_etcd = TRY(is_snapshot_of_etcd(part->file()));
+  NewBackup part;
+  TRY(part.create(path));
+  const Download download = TRY(directory.empty() ? download_snapshot(client, part.file(), progress)
+                                                  : copy_from_directory(directory, part.file(), progress));
+  const bool is_etcd = TRY(is_snapshot_of_etcd(part.file()));
   if (is_etcd) {
-    TRY(migrate::etcd::open_snapshot(part->file(), migrate::etcd::Checksum::Required, progress.callback()));
+    TRY(migrate::etcd::open_snapshot(part.file(), migrate::etcd::Checksum::Required, progress.callback()));
   } else {
-    TRY(check_backup("the received data", part->file(), &progress));
+    TRY(check_backup("the received data", part.file(), &progress));
   }
-  TRY(part->publish());
+  TRY(part.publish(progress));
   // The file is good without the note, which an earlier feature level refuses.
   if (!is_etcd && directory.empty()) (void)note_backup(client, {.covered_ms = begun.ms});
   if (json) {

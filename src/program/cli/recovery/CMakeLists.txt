@@ -1,4 +1,4 @@
-witan_part(SOURCES archive_command.cc archive_reading.cc history_command.cc moment.cc undo_command.cc
-           HEADERS archive_reading.h moment.h
-           DEPS services/undo program/archive
+witan_part(SOURCES archive_command.cc archive_reading.cc history_command.cc moment.cc undo_command.cc backup_place.cc
+           HEADERS archive_reading.h moment.h backup_place.h
+           DEPS services/undo program/archive program/buckets
            LIBS absl::time)

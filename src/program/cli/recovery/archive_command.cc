@@ -13,7 +13,6 @@
 #include <vector>
 #include "foundation/base/printable.h"
 #include "foundation/os/boot_time.h"
-#include "foundation/os/disk.h"
 #include "foundation/os/loop.h"
 #include "foundation/os/machine.h"
 #include "foundation/proto/etcd/archive.pb.h"
@@ -25,6 +24,7 @@
 #include "program/cli/cluster/backup_file.h"
 #include "program/cli/key_text.h"
 #include "program/cli/recovery/archive_reading.h"
+#include "program/cli/recovery/backup_place.h"
 #include "program/cli/recovery/moment.h"
 #include "program/cli/terminal.h"
 #include "program/cli/until_signal.h"
@@ -97,7 +97,10 @@ class ArchiveRun {
  private:
   Result<> follow_until_end() {
     const bool is_once = arguments_.has("--once");
-    const Duration interval = arguments_.duration("--interval", seconds(1));
+    // Each upload costs money, and members keep their log for 15 s (core B1).
+    const bool is_bucket = is_bucket_url(folder_.path);
+    const Duration usual_interval = seconds(is_bucket ? 10 : 1);
+    const Duration interval = arguments_.duration("--interval", usual_interval);
     for (bool is_last = false;;) {
       const Instant begun = os::boot_now();
       const Result<> collected = collect_full();
@@ -106,12 +109,13 @@ class ArchiveRun {
       // Only the first errors can show a wrong argument. Later, the archiver outlasts every outage.
       const bool is_mistake = !result && archiver_.history() == 0 &&
                               (result.error().code == Code::Refused || result.error().code == Code::Invalid);
-      if (!result && (is_once || is_mistake)) return result;
+      const bool has_lost_lock = !result && is_bucket && result.error().code == Code::Exists;
+      if (!result && (is_once || is_mistake || has_lost_lock)) return result;
       show_trouble(result);
       if (is_last || (is_once && !full_.valid() && !archiver_.wants_full())) return {};
       if (followed && !is_busy() && archiver_.wants_full()) start_full();
       const Duration pause =
-          archiver_.is_complete() || !followed ? interval : std::min<Duration>(interval, milliseconds(250));
+          archiver_.is_complete() || !followed ? interval : std::min<Duration>(interval, usual_interval / 4);
       is_last = wait_for_end_signal(signals_, std::max(pause - (os::boot_now() - begun), Duration::zero())) != 0;
     }
   }
@@ -221,12 +225,13 @@ Result<int> verify_archive(const archive::Folder& folder, bool is_json) {
 }
 
 Result<int> use_archive(const Client& client, const ClientCommand& command, const Arguments& arguments) {
-  os::Disk disk;
+  const auto place = TRY(disk_of(arguments.text("DIRECTORY")));
+  env::Disk& disk = *place;
   const archive::Folder folder = TRY(archive_folder(disk, arguments.text("DIRECTORY"), arguments.text("--key-file")));
   if (arguments.has("--verify")) return verify_archive(folder, command.json);
   TRY(disk.make_directory(folder.path));
   const auto lock = disk.lock(folder.path);
-  if (!lock && lock.error().code == Code::Exists)
+  if (!lock && lock.error().code == Code::Exists && !is_bucket_url(folder.path))
     return fail(Code::Exists,
                 fmt::format("another process uses {}: give each archiver its own directory", folder.path));
   if (!lock) return lock.error();
@@ -245,6 +250,8 @@ constexpr std::string_view kArchiveHelp = R"(Examples:
       copies all changes of the cluster into the directory, until Ctrl-C; `witan restore` and `witan undo` read it
   witan archive /var/backups/witan --keep 14d --key-file archive.key
       keeps two weeks, and encrypts the files with a key of `witan key archive.key`
+  witan archive s3://backups/witan --key-file archive.key
+      uploads the files, with the endpoint and the credentials in the variables or files of AWS
   witan archive /var/backups/witan --verify
       replays all files without a cluster; the exit code is 3 if one is damaged or missing
 
@@ -257,10 +264,11 @@ CommandFamily archive_command() {
   using Kind = Parameter::Kind;
   constexpr std::string_view kSummary = "Keep a continuous backup in a directory.";
   const std::vector<Parameter> parameters = {
-      {.name = "DIRECTORY", .kind = Kind::Name, .help = "the archive", .required = true},
+      {.name = "DIRECTORY", .kind = Kind::Name, .help = "the archive; also s3://BUCKET/PREFIX", .required = true},
       {"--keep", Kind::Duration, "how far back a restore must reach (default 3d)", "DURATION", false, 1000},
       {"--full-every", Kind::Duration, "time between full backups (default 6h)", "DURATION", false, 1000},
-      {"--interval", Kind::Duration, "time between files with new changes (default 1s)", "DURATION", false, 50},
+      {"--interval", Kind::Duration, "time between files with new changes (default 1s, for a bucket 10s)", "DURATION",
+       false, 50},
       {"--key-file", Kind::Name, kKeyFileHelp, "FILE"},
       {"--once", Kind::Switch, "end as soon as the archive is up to date"},
       {"--verify", Kind::Switch, "only check the files"}};

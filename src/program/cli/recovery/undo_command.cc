@@ -20,6 +20,7 @@
 #include "program/cli/cluster/backup_file.h"
 #include "program/cli/key_text.h"
 #include "program/cli/recovery/archive_reading.h"
+#include "program/cli/recovery/backup_place.h"
 #include "program/cli/recovery/moment.h"
 #include "program/cli/terminal.h"
 #include "services/undo/changes.h"
@@ -161,8 +162,9 @@ class UndoRun {
  private:
   Result<undo::Location> open_backup(undo::Moment moment) {
     const std::string path = arguments_.text("--from");
-    os::Disk disk;
-    const bool is_archive = disk.list(path).has_value();
+    const auto place = TRY(disk_of(path));
+    env::Disk& disk = *place;
+    const bool is_archive = TRY(is_folder(disk, path));
     if (is_archive) {
       const archive::Folder folder = TRY(archive_folder(disk, path, arguments_.text("--key-file")));
       const Histories histories = TRY(read_histories(folder));
@@ -360,7 +362,7 @@ CommandFamily undo_command() {
   const std::vector<Parameter> parameters = {
       {.name = "PREFIX", .kind = Kind::Text, .help = "the beginning of the keys", .required = true},
       {"--to", Kind::Name, "the moment whose keys return (default with --from: the newest one)", kMomentHelp},
-      {"--from", Kind::Name, "a file of `witan backup` or a directory of `witan archive`", "BACKUP"},
+      {"--from", Kind::Name, "a file of `witan backup` or a directory of `witan archive`; also s3://", "BACKUP"},
       {"--key-file", Kind::Name, kKeyFileHelp, "FILE"},
       {"--history", Kind::Name, kHistoryFlagHelp, "ID"},
       {"--single", Kind::Switch, "only the key that equals PREFIX"},

@@ -1,0 +1,170 @@
+#include "program/buckets/bucket.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <absl/strings/ascii.h>
+#include <absl/strings/escaping.h>
+#include <absl/strings/str_replace.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "foundation/base/digest.h"
+#include "foundation/wire/url.h"
+#include "program/buckets/answers.h"
+
+namespace witan::buckets {
+namespace {
+
+// The pauses double, and add up to at most 3 s. A longer outage is the business of the caller.
+constexpr int kAttempts = 5;
+constexpr int64_t kFirstPause_ms = 200;
+constexpr Duration kLatestAttempt = seconds(30);
+constexpr uint64_t kMostParts = 10'000;  // of S3
+constexpr size_t kMostPages = 10'000;    // three years of an archive
+constexpr size_t kMostListedBytes = size_t{512} << 20;
+
+// A signature demands escapes in upper case.
+std::string escaped(std::string_view text, std::string_view keep = {}) {
+  std::string out = wire::url_encode(text, keep);
+  for (size_t at = out.find('%'); at != std::string::npos; at = out.find('%', at + 1)) {
+    out.replace(at, 3, absl::AsciiStrToUpper(out.substr(at, 3)));
+  }
+  return out;
+}
+
+}  // namespace
+
+// libcurl 7.88 signs the query as it is, so the names are sorted, and each has an equals sign (curl #9717, #10129).
+Request Bucket::request_of(const Call& call) const {
+  Request request{call.method,    options_.url + '/' + escaped(call.key, "/"), call.headers, call.body, {},
+                  options_.region};
+  for (char separator = '?'; const auto& [name, value] : call.query) {
+    request.url += fmt::format("{}{}={}", std::exchange(separator, '&'), name, escaped(value));
+  }
+  Sha256 sha;
+  sha.update(call.body);
+  request.headers["x-amz-content-sha256"] = fmt::format("{:02x}", fmt::join(sha.finish(), ""));
+  if (call.method == "PUT" || call.method == "POST") request.headers["content-type"] = "application/octet-stream";
+  // A bucket with Object Lock demands this second checksum.
+  if (const std::optional<Md5> sum = call.method == "PUT" ? md5(call.body) : std::nullopt) {
+    request.headers["content-md5"] = absl::Base64Escape(std::string(sum->begin(), sum->end()));
+  }
+  return request;
+}
+
+Result<Response> Bucket::send_as(Request request, const Credentials& credentials) {
+  request.credentials = credentials;
+  if (!credentials.session_token.empty()) request.headers["x-amz-security-token"] = credentials.session_token;
+  Result<Response> response = transport_.send(request);
+  if (!response) return fail(response.error().code, fmt::format("{}: {}", options_.url, response.error().message));
+  TRY(check_response(*response));
+  return response;
+}
+
+Result<Response> Bucket::attempt(const Request& request) {
+  const Credentials used = TRY(credentials_.current());
+  Result<Response> response = send_as(request, used);
+  if (response || response.error().code != Code::Refused) return response;
+  const Credentials fresh = TRY(credentials_.renew());
+  return fresh == used ? response : send_as(request, fresh);
+}
+
+Result<Response> Bucket::call(const Call& call) {
+  const Request request = request_of(call);
+  const Instant begun = transport_.now();
+  Rng rng(options_.seed + calls_++);
+  for (int failures = 0;; ++failures) {
+    Result<Response> response = attempt(request);
+    // S3 sends the status 200 before it completes an upload, and then reports a failure in the body.
+    if (response && call.result != nullptr && texts_in(response->body, call.result).empty()) {
+      response = fail(Code::Unavailable, fmt::format("the answer of {} lacks {}", options_.url, call.result));
+    }
+    if (response) return response;
+    const Error& error = response.error();
+    if (error.code != Code::Unavailable || failures + 1 == kAttempts || transport_.now() - begun > kLatestAttempt) {
+      // An outage has one text for all objects, so that the archiver prints it once.
+      return fail(error.code,
+                  fmt::format("{}: {}", url_of(error.code == Code::Unavailable ? "" : call.key), error.message));
+    }
+    const int64_t longest_ms = kFirstPause_ms << failures;
+    transport_.pause(milliseconds(rng.between(longest_ms / 2, longest_ms)));
+  }
+}
+
+// Only IsTruncated ends a listing, because a page may be short or empty. An incomplete listing is an error, because
+// a restore would take it for an older archive.
+Result<std::vector<std::string>> Bucket::list(const std::string& folder) {
+  constexpr const char* kIsTruncated = "/ListBucketResult/IsTruncated";
+  Call next{
+      .method = "GET", .query = {{"list-type", "2"}, {"delimiter", "/"}, {"prefix", folder}}, .result = kIsTruncated};
+  std::vector<std::string> names;
+  size_t bytes = 0;
+  for (size_t pages = 0; pages < kMostPages && bytes < kMostListedBytes; ++pages) {
+    const Response page = TRY(call(next));
+    for (const std::string& key : texts_in(page.body, "/ListBucketResult/Contents/Key")) {
+      if (key.starts_with(folder) && key != folder) names.push_back(key.substr(folder.size()));
+      bytes += sizeof(std::string) + key.size();
+    }
+    if (text_in(page.body, kIsTruncated) == "false") {
+      std::ranges::sort(names);
+      return names;
+    }
+    const std::string token = text_in(page.body, "/ListBucketResult/NextContinuationToken");
+    const std::string last = std::exchange(next.query["continuation-token"], token);
+    if (token.empty() || token == last) break;
+  }
+  return fail(Code::Refused,
+              url_of(folder) +
+                  ": the listing does not end: the prefix has millions of objects, or the store lacks ListObjectsV2");
+}
+
+Result<> Bucket::upload(const std::string& key, env::File& file) {
+  const uint64_t size = TRY(file.size());
+  if (size <= options_.part_bytes) {
+    const std::string bytes = TRY(env::read_up_to(file, 0, size));
+    TRY(call({.method = "PUT", .key = key, .body = bytes}));
+    return {};
+  }
+  const Call begin{.method = "POST", .key = key, .query = {{"uploads", ""}}, .result = "/*/UploadId[text()]"};
+  const std::string upload = text_in(TRY(call(begin)).body, begin.result);
+  Result<> uploaded = upload_parts(key, upload, file, size);
+  if (!uploaded) (void)call({"DELETE", key, {{"uploadId", upload}}});
+  return uploaded;
+}
+
+Result<> Bucket::upload_parts(const std::string& key, const std::string& upload, env::File& file, uint64_t size) {
+  const uint64_t part_bytes = std::max(options_.part_bytes, size / kMostParts + 1);
+  std::string parts = "<CompleteMultipartUpload>";
+  for (uint64_t offset = 0; offset < size; offset += part_bytes) {
+    const std::string number = std::to_string(offset / part_bytes + 1);
+    const std::string bytes = TRY(env::read_up_to(file, offset, part_bytes));
+    const Response stored = TRY(call({"PUT", key, {{"partNumber", number}, {"uploadId", upload}}, {}, bytes}));
+    parts += fmt::format("<Part><PartNumber>{}</PartNumber><ETag>{}</ETag></Part>", number,
+                         absl::StrReplaceAll(stored.header("etag"), {{"&", "&amp;"}, {"<", "&lt;"}}));
+  }
+  parts += "</CompleteMultipartUpload>";
+  TRY(call({"POST", key, {{"uploadId", upload}}, {}, parts, "/CompleteMultipartUploadResult"}));
+  return {};
+}
+
+// One page has 1,000 uploads, and the next call drops the rest.
+Result<> Bucket::abort_uploads(const std::string& folder, std::string_view ending) {
+  const Response page = TRY(call({.method = "GET", .query = {{"uploads", ""}, {"prefix", folder}}}));
+  const std::vector<std::string> keys = texts_in(page.body, "/*/Upload[UploadId]/Key[1]");
+  const std::vector<std::string> uploads = texts_in(page.body, "/*/Upload[Key]/UploadId[1]");
+  for (size_t i = 0; i < keys.size(); ++i) {
+    const bool is_in_folder = keys[i].starts_with(folder) && keys[i].find('/', folder.size()) == std::string::npos;
+    // Without an id, the request would delete the object.
+    if (is_in_folder && keys[i].ends_with(ending) && !uploads[i].empty())
+      TRY(call({"DELETE", keys[i], {{"uploadId", uploads[i]}}}));
+  }
+  return {};
+}
+
+}  // namespace witan::buckets

@@ -1,0 +1,206 @@
+"""Backups and archives at s3://, in a real object store."""
+
+import json
+import random
+import re
+import signal
+import ssl
+import subprocess
+import threading
+import time
+import urllib.parse
+
+import pytest
+
+import client
+import consul_server
+import harness
+import object_store
+from commands import witan
+from object_store import KEY, SECRET, relay, variables
+from waiting import eventually, wait_for
+
+pytestmark = pytest.mark.long
+
+
+@pytest.fixture(scope="module")
+def store(tmp_path_factory):
+    started = object_store.Store(tmp_path_factory.mktemp("store"))
+    try:
+        started.start()
+        yield started
+    finally:
+        started.kill()
+
+
+@pytest.fixture
+def member(tmp_path):
+    with consul_server.cluster(1, tmp_path) as cluster:
+        yield cluster[0]
+
+
+@pytest.fixture
+def run(store, member):
+    """Keywords are variables."""
+    def command(*words, code=0, address=store.address, **changed):
+        return witan(*words, code=code, env=variables(address, WITAN_ENDPOINTS=member.endpoint, **changed))
+    return command
+
+
+def archiver(url, address, member, *flags):
+    words = ["archive", url, "--endpoints", member.endpoint, "--interval", "200ms", *flags]
+    return harness.RunningProcess([harness.require_witan(), *words], interactive=False, env=variables(address))
+
+
+def fill(member):
+    """Writes enough for three parts."""
+    values = {b"/big/%d" % n: random.Random(n).randbytes(1 << 20) for n in range(18)}
+    with client.Client(member.endpoint) as etcd:
+        for key, value in values.items():
+            etcd.put(key, value)
+    return values
+
+
+def names(store, prefix):
+    return re.findall("<Key>(.*?)</Key>", store.call("GET", f"/backups?list-type=2&prefix={prefix}%2F"))
+
+
+@pytest.mark.parametrize("command", [["backup"], ["archive", "--once", "--interval", "200ms"]])
+def test_restore_and_undo_bring_back_equal_data(run, member, tmp_path, command):
+    url, values = f"s3://backups/a b+&\u00e4%/{command[0]}", fill(member)
+    run(*command, url)
+    run("delete", "/big/1")
+    run("undo", "/big/1", "--from", url, "--yes")
+    restored = harness.Cluster("witan", 1, tmp_path / "restored")
+    run("restore", url, "--", *restored[0].argv()[1:])
+    with restored:
+        for server in (member, restored[0]):
+            with client.Client(server.endpoint) as etcd:
+                assert all(etcd.value(key) == value for key, value in values.items())
+
+
+def test_mistakes_and_a_second_archiver_delete_nothing(run, store, member, tmp_path):
+    url = "s3://backups/mistakes"
+    with archiver(url, store.address, member) as first:
+        wait_for(first, "full backup")
+        assert "give each archiver its own prefix" in run("archive", url, "--keep", "1s", code=1)
+        assert first.interrupt() == 0
+    before = names(store, "mistakes")
+    run("key", tmp_path / "key")
+    assert "not encrypted" in run("archive", url, "--keep", "1s", "--key-file", tmp_path / "key", code=1)
+    assert "no name for a backup" in run("backup", url, code=1)
+    assert "TMPDIR" in run("backup", url + "/b.db", TMPDIR="/dev/null", code=1)
+    assert "NoSuchKey" in run("restore", url + "x", "--dry-run", code=1)
+    for command in (["archive"], ["backup"], ["restore", "--dry-run"], ["undo", "/", "--from"]):
+        assert "check AWS_SECRET_ACCESS_KEY" in run(*command, url, AWS_SECRET_ACCESS_KEY="wrong", code=1)
+        assert "no credentials" in run(*command, url, AWS_ACCESS_KEY_ID="", code=1)
+        assert "create the bucket" in run(*command, "s3://misspelt/a", code=1)
+    assert names(store, "mistakes") == before != []
+
+
+def test_archiver_outlasts_an_outage_and_reports_no_backup_meanwhile(run, store, member):
+    def age_s():
+        page = consul_server.call(member.endpoint, "GET", "/metrics").text
+        return float(page.split("\nwitan_backup_age_seconds ")[1].split()[0])
+
+    url = "s3://backups/outage"
+    with archiver(url, store.address, member) as running:
+        eventually(lambda: [age_s()], ignoring=IndexError)
+        store.kill()
+        try:
+            revision = json.loads(run("put", "during", "outage", "--json"))["revision"]
+            wait_for(running, "falls behind")
+            eventually(lambda: age_s() > 40, 60)  # reports are due every 30 s
+        finally:
+            store.start()
+        eventually(lambda: age_s() < 40, 90)
+        assert running.interrupt() == 0
+    assert json.loads(run("restore", url, "--dry-run", "--json"))["revision"] == revision
+    assert "all files are whole" in run("archive", url, "--verify")
+
+
+def test_kill_during_an_upload_leaves_no_file_and_no_parts(run, store, member):
+    url, uploading, killed = "s3://backups/killed", threading.Event(), threading.Event()
+
+    def hold_second_part(request, _):
+        if "partNumber=2" in request.path:
+            uploading.set()
+            killed.wait(60)
+
+    fill(member)
+    with relay(store, hold_second_part) as address:
+        with archiver(url, address, member):
+            assert uploading.wait(60)
+        killed.set()
+    assert "killed/" in store.call("GET", "/backups?uploads=")
+    assert not any(name.endswith(".full") for name in names(store, "killed"))
+    assert "no backup yet" in run("status")
+    run("archive", url, "--once", "--interval", "200ms")
+    assert "killed/" not in store.call("GET", "/backups?uploads=")
+    assert "all files are whole" in run("archive", url, "--verify")
+
+
+def test_frozen_archiver_ends_when_another_one_has_taken_over(run, store, member):
+    url = "s3://backups/frozen"
+    with archiver(url, store.address, member) as frozen:
+        wait_for(frozen, "full backup")
+        frozen.process.send_signal(signal.SIGSTOP)
+        time.sleep(1)  # a renewal may be on its way
+        run("archive", url, "--once", "--interval", "200ms")
+        run("put", "a", "b")
+        frozen.process.send_signal(signal.SIGCONT)
+        wait_for(frozen, "another archiver has taken")
+        assert frozen.wait() == 1
+
+
+def test_retention_reads_all_pages_and_spares_foreign_objects(run, store, member):
+    url = "s3://backups/paged"
+    store.call("PUT", "/backups/paged/-[1-1100]", "-d", "foreign")  # sorted before the archive
+    with archiver(url, store.address, member, "--keep", "1s", "--full-every", "1s") as running:
+        for _ in range(10):
+            run("put", "a", "b")
+            time.sleep(0.5)
+        wait_for(running, "beyond --keep")
+        assert running.interrupt() == 0
+    assert "all files are whole" in run("archive", url, "--verify")
+    assert store.call("GET", "/backups/paged/-[1-1100]") == "foreign" * 1100
+
+
+def test_profile_names_the_keys_the_endpoint_and_its_authority(run, store, tmp_path):
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=store", "-keyout", "key",
+                    "-out", "cert", "-addext", "subjectAltName=IP:127.0.0.1"], cwd=tmp_path, check=True)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(tmp_path / "cert", tmp_path / "key")
+    (tmp_path / ".aws").mkdir()
+    (tmp_path / ".aws/credentials").write_text(
+        f"\ufeff[ops]\r\naws_access_key_id={KEY}\r\naws_secret_access_key = {SECRET} # new\r\n")
+    with relay(store, lambda *_: None, tls) as address:
+        config = f"[services own]\ns3 =\n  endpoint_url = https://{address}\n[profile ops]\nservices = own\n"
+        # A request to any other endpoint fails at this proxy.
+        own = {"HOME": str(tmp_path), "AWS_PROFILE": "ops", "AWS_ACCESS_KEY_ID": "", "AWS_ENDPOINT_URL": "",
+               "https_proxy": address, "no_proxy": "127.0.0.1"}
+        (tmp_path / ".aws/config").write_text(config)
+        assert "AWS_CA_BUNDLE" in run("backup", "s3://backups/profile.db", code=1, **own)
+        (tmp_path / ".aws/config").write_text(f"{config}ca_bundle = {tmp_path}/cert\n")
+        run("backup", "s3://backups/profile.db", **own)
+
+
+def test_web_identity_is_exchanged_again_when_its_credentials_expire(run, store, tmp_path):
+    token, forms = tmp_path / "token", []
+
+    def token_service(request, body):
+        if request.headers["x-amz-security-token"] == "old":
+            token.write_text("second")
+            return 400, "<Error><Code>ExpiredToken</Code></Error>"
+        if request.path != "/":
+            return None
+        forms.append(dict(urllib.parse.parse_qsl(body.decode())))
+        session = "old" if len(forms) == 1 else ""  # the store accepts only sessions of its own
+        return 200, (f"<Response><Result><Credentials><AccessKeyId>{KEY}</AccessKeyId><SecretAccessKey>{SECRET}"
+                     f"</SecretAccessKey><SessionToken>{session}</SessionToken></Credentials></Result></Response>")
+
+    token.write_text("first\n")
+    with relay(store, token_service) as address:
+        run("backup", "s3://backups/identity.db", address=address, AWS_ACCESS_KEY_ID="", AWS_ROLE_ARN="arn:a/b",
+            AWS_WEB_IDENTITY_TOKEN_FILE=str(token))
+    assert [(one["RoleArn"], one["WebIdentityToken"]) for one in forms] == [("arn:a/b", "first"), ("arn:a/b", "second")]
