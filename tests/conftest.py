@@ -3,12 +3,14 @@
 import contextlib
 import os
 import subprocess
+import tempfile
 
 # These settings must be made before grpc is loaded, because tests start child processes while grpc's threads run.
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
 os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
 # No command of a test may reach the cluster of the developer's own context.
-os.environ["XDG_CONFIG_HOME"] = "/nonexistent"
+SETTINGS_HOME = tempfile.TemporaryDirectory(prefix="witan-settings-", ignore_cleanup_errors=True)
+os.environ["XDG_CONFIG_HOME"] = SETTINGS_HOME.name
 os.environ.pop("WITAN_CONTEXT", None)
 os.environ.pop("WITAN_ENDPOINTS", None)
 
