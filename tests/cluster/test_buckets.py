@@ -13,6 +13,7 @@ import urllib.parse
 import pytest
 
 import client
+import conda_forge
 import consul_server
 import harness
 import object_store
@@ -25,7 +26,10 @@ pytestmark = pytest.mark.long
 
 @pytest.fixture(scope="module")
 def store(tmp_path_factory):
-    started = object_store.Store(tmp_path_factory.mktemp("store"))
+    try:
+        started = object_store.Store(tmp_path_factory.mktemp("store"))
+    except conda_forge.Missing as missing:
+        pytest.skip(str(missing))
     try:
         started.start()
         yield started
@@ -96,6 +100,30 @@ def test_mistakes_and_a_second_archiver_delete_nothing(run, store, member, tmp_p
         assert "no credentials" in run(*command, url, AWS_ACCESS_KEY_ID="", code=1)
         assert "create the bucket" in run(*command, "s3://misspelt/a", code=1)
     assert names(store, "mistakes") == before != []
+
+
+def test_misspelt_url_and_foreign_lock_write_nothing(run, store, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for url in ("S3://backups/a", "s3:/backups/a", "s3:backups", "https://store/backups"):
+        assert "write s3://BUCKET/PREFIX" in run("archive", url, "--once", code=1)
+    assert not list(tmp_path.glob("*:*"))
+    (tmp_path / "s3:old").mkdir()
+    run("archive", "s3:old", "--once")
+    store.call("PUT", "/backups/foreign/lock", "-d", "mine")
+    assert "belongs to another program" in run("archive", "s3://backups/foreign", "--once", code=1)
+    assert store.call("GET", "/backups/foreign/lock") == "mine"
+
+
+def test_second_signal_ends_the_archiver_of_a_frozen_store(store, member):
+    with archiver("s3://backups/hanging", store.address, member) as running:
+        wait_for(running, "full backup")
+        store.process.send_signal(signal.SIGSTOP)
+        try:
+            running.process.terminate()
+            wait_for(running, "a second signal")
+            assert running.interrupt() == 1
+        finally:
+            store.process.send_signal(signal.SIGCONT)
 
 
 def test_archiver_outlasts_an_outage_and_reports_no_backup_meanwhile(run, store, member):

@@ -17,13 +17,14 @@ PORTS = [f"{part}.port{kind}" for part in ("master", "volume", "filer", "s3") fo
 
 class Store:
     def __init__(self, folder):
+        self.program = conda_forge.installed("seaweedfs", "4.18") / "bin/weed"
         self.folder, self.ports, self.process = folder, {flag: harness.Port() for flag in PORTS}, None
         self.address = self.ports["s3.port"].address
         identity = {"name": "admin", "credentials": [{"accessKey": KEY, "secretKey": SECRET}], "actions": ["Admin"]}
         (folder / "s3.json").write_text(json.dumps({"identities": [identity]}))
 
     def start(self):
-        words = [conda_forge.installed("seaweedfs", "4.18") / "bin/weed", "server", "-s3", "-s3.config=s3.json",
+        words = [self.program, "server", "-s3", "-s3.config=s3.json",
                  "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-s3.port.iceberg=0",
                  "-master.electionTimeout=1s", "-master.volumeSizeLimitMB=256", "-volume.max=50",
                  *(f"-{flag}={port.number}" for flag, port in self.ports.items())]

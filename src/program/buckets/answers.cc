@@ -20,7 +20,7 @@ struct KnownFailure {
 };
 
 constexpr KnownFailure kKnownFailures[] = {
-    {"NoSuchKey", Code::NotFound},
+    {"NoSuchKey", Code::NotFound, "no file or archive has this name"},
     {"NoSuchBucket", Code::Refused, "create the bucket, or correct its name"},
     {"InvalidAccessKeyId", Code::Refused, "check AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL, or the profile"},
     {"SignatureDoesNotMatch", Code::Refused, "check AWS_SECRET_ACCESS_KEY, or the profile"},
@@ -28,6 +28,7 @@ constexpr KnownFailure kKnownFailures[] = {
     {"ExpiredToken", Code::Refused, "renew the credentials"},
     {"RequestTimeTooSkewed", Code::Refused, "correct the clock of this machine"},
     {"PermanentRedirect", Code::Refused, "set AWS_REGION to the region of the bucket"},
+    {"TemporaryRedirect", Code::Refused, "set AWS_REGION to the region of the bucket"},
     {"AuthorizationHeaderMalformed", Code::Refused, "set AWS_REGION to the region of the bucket"},
     {"QuotaExceeded", Code::Io},
     {"XMinioAdminBucketQuotaExceeded", Code::Io},

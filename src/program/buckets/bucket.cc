@@ -15,6 +15,7 @@
 #include <fmt/ranges.h>
 
 #include "foundation/base/digest.h"
+#include "foundation/base/printable.h"
 #include "foundation/wire/url.h"
 #include "program/buckets/answers.h"
 
@@ -71,8 +72,9 @@ Result<Response> Bucket::attempt(const Request& request) {
   const Credentials used = TRY(credentials_.current());
   Result<Response> response = send_as(request, used);
   if (response || response.error().code != Code::Refused) return response;
-  const Credentials fresh = TRY(credentials_.renew());
-  return fresh == used ? response : send_as(request, fresh);
+  const Result<Credentials> fresh = credentials_.renew();
+  if (!fresh) return fail(fresh.error().code, fmt::format("{}; {}", response.error().message, fresh.error().message));
+  return *fresh == used ? response : send_as(request, *fresh);
 }
 
 Result<Response> Bucket::call(const Call& call) {
@@ -83,7 +85,10 @@ Result<Response> Bucket::call(const Call& call) {
     Result<Response> response = attempt(request);
     // S3 sends the status 200 before it completes an upload, and then reports a failure in the body.
     if (response && call.result != nullptr && texts_in(response->body, call.result).empty()) {
-      response = fail(Code::Unavailable, fmt::format("the answer of {} lacks {}", options_.url, call.result));
+      const std::string failure = printable(text_in(response->body, "/Error/Code"));
+      response = fail(Code::Unavailable,
+                      fmt::format("{} answers {}", options_.url,
+                                  failure.empty() ? "without the XML of S3: check AWS_ENDPOINT_URL" : failure));
     }
     if (response) return response;
     const Error& error = response.error();

@@ -105,6 +105,7 @@ class BucketDisk final : public env::Disk {
   Result<std::vector<std::string>> list(const std::string& directory) override {
     const std::string folder = TRY(folder_of(directory));
     std::vector<std::string> names = TRY(bucket_.list(folder));
+    // The folder of an archiver exists even if all its objects were deleted, so that a new full backup follows.
     if (names.empty() && !claim_) return fail(Code::NotFound, directory + " has no files");
     return names;
   }

@@ -19,7 +19,7 @@ Result<> Claim::take(const std::function<void(const std::string&)>& on_wait) {
   while (!seen.holder.empty() && transport.now() < end) {
     transport.pause(seconds(1));
     seen = TRY(read());
-    if (!seen.holder.empty() && seen.version != first.version) return taken_by(seen.holder);
+    if (!seen.holder.empty() && seen.etag != first.etag) return taken_by(seen.holder);
   }
   return write(seen, holder_);
 }
@@ -48,33 +48,40 @@ Result<Claim::State> Claim::read() {
   constexpr size_t kLongestHolder = 300;
   const Result<Response> object = bucket_.call({"GET", key_});
   if (!object) return object.error().code == Code::NotFound ? Result<State>() : object.error();
-  // The copy of a directory may have that directory's lock, which counts as free.
+  const std::string etag = object->header("etag");
+  if (etag.empty())
+    return fail(Code::Refused, bucket_.url_of(key_) + ": the answer has no ETag: check AWS_ENDPOINT_URL");
   const std::string line = object->body.substr(0, object->body.find('\n'));
-  return State{line.starts_with(kMark) ? line.substr(kMark.size(), kLongestHolder) : "", object->header("etag")};
+  if (line.starts_with(kMark)) return State{line.substr(kMark.size(), kLongestHolder), etag};
+  // The copy of a directory may have that directory's lock, with the id of a process.
+  if (object->body.find_first_not_of("0123456789\n") == std::string::npos) return State{"", etag};
+  return fail(Code::Refused, bucket_.url_of(key_) + " belongs to another program: give the archive its own prefix");
 }
 
 Result<Claim::State> Claim::read_own() {
   State seen = TRY(read());
-  if (seen.holder != holder_ && !seen.version.empty()) return taken_by(seen.holder);
+  if (seen.holder != holder_ && !seen.etag.empty()) return taken_by(seen.holder);
   return seen;
 }
 
 Result<> Claim::write(const State& seen, const std::string& holder) {
-  // The version of an object is a digest, so each write needs another text.
+  // The ETag of an object is a digest, so each write needs another text.
   const std::string text = fmt::format("witan archiver {}\n{}\n", holder, ++writes_);
   Bucket::Call put{.method = "PUT", .key = key_, .body = text};
-  put.headers = seen.version.empty() ? Fields{{"if-none-match", "*"}} : Fields{{"if-match", seen.version}};
+  put.headers = seen.etag.empty() ? Fields{{"if-none-match", "*"}} : Fields{{"if-match", seen.etag}};
   Result<Response> written = bucket_.call(put);
-  if (!written && written.error().code == Code::Invalid) {
+  const bool store_lacks_conditions = !written && written.error().code == Code::Invalid;
+  if (store_lacks_conditions) {
     put.headers.clear();
     written = bucket_.call(put);
   }
   if (written) return {};
-  if (written.error().code != Code::Exists) return written.error();
+  const bool condition_has_failed = written.error().code == Code::Exists;
+  if (!condition_has_failed) return written.error();
   // The condition also fails in the repetition of a write whose answer was lost.
   const State now = TRY(read());
   if (now.holder != holder) return taken_by(now.holder);
-  if (now.version != seen.version) return {};
+  if (now.etag != seen.etag) return {};
   return fail(Code::Refused, bucket_.url_of(key_) + ": the store refuses a conditional write whose condition holds");
 }
 

@@ -2,7 +2,8 @@
 //
 // A second process watches the object. A change proves a living holder, and an object that stays the same is abandoned.
 // So no clocks are compared. Conditional writes decide between two takers. With a store that lacks them, the loser
-// notices its loss at its next check. That overlap damages nothing, because the name of a file determines its content.
+// notices its loss at its next check. A holder that stalls may also finish one change after its loss. Such an overlap
+// damages no file, because the name of a file determines its content, and a deletion still obeys the holder's --keep.
 #pragma once
 
 #include <cstdint>
@@ -33,8 +34,8 @@ class Claim {
 
  private:
   struct State {
-    std::string holder;   // empty: free
-    std::string version;  // empty: there is no object
+    std::string holder;  // empty: free
+    std::string etag;    // empty: there is no object
   };
 
   Result<State> read();

@@ -38,8 +38,8 @@ Result<Credentials> CredentialSource::current() {
     last = last_;
     if (!last.id.empty() && transport_.now() < next_renewal_) return last;
   }
-  const Result<Credentials> fresh = renew();
-  return fresh || last.id.empty() ? fresh : last;
+  if (last.id.empty()) return renew();
+  return renew().value_or(last);
 }
 
 Result<Credentials> CredentialSource::renew() {

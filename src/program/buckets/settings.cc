@@ -39,7 +39,11 @@ Result<Location> parse_location(std::string_view url) {
   // In s3:///PREFIX, a script has lost the name of its bucket.
   const bool has_bucket = is_bucket_url(url) && !url.starts_with("s3:///") && parts.size() >= 2;
   if (!has_bucket || !std::ranges::all_of(parts[1], fits_bucket) || std::ranges::any_of(parts, is_relative)) {
-    return fail(Code::Invalid, "expected s3://BUCKET/PREFIX without . and ..; AWS_ENDPOINT_URL names the server");
+    return fail(
+        Code::Invalid,
+        fmt::format(
+            "{}: expected s3://BUCKET/PREFIX without the folders '.' and '..' (AWS_ENDPOINT_URL names the server)",
+            url));
   }
   return Location{parts[1], absl::StrJoin(parts.begin() + 2, parts.end(), "/")};
 }

@@ -76,7 +76,9 @@ class NewBackup {
     // This request also shows a wrong key or bucket before the download.
     const bool is_taken = TRY(is_folder(*bucket_, path));
     if (is_taken || path.ends_with('/') || path.ends_with(".part")) {
-      return fail(Code::Invalid, path + " is no name for a backup: name a file, such as s3://BUCKET/witan.db");
+      return fail(Code::Invalid, path +
+                                     " is no name for a backup, because it is a folder or ends in .part: name a file, "
+                                     "such as s3://BUCKET/witan.db");
     }
     upload_ = TRY(bucket_->open(path + ".part", env::OpenMode::Create));
     return {};

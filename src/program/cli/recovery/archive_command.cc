@@ -4,12 +4,14 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <cstdlib>
 #include <functional>
 #include <future>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 #include "foundation/base/printable.h"
 #include "foundation/os/boot_time.h"
@@ -81,9 +83,10 @@ class ArchiveRun {
                    .report = std::bind_front(&ArchiveRun::report, this)}),
         retention_(arguments.duration("--keep", std::chrono::days(3))) {}
 
-  Result<> run() {
+  // When `end` is ready, copies the entries once more and returns.
+  Result<> run(const std::future<void>& end) {
     TRY(archiver_.check_keys());
-    Result<> result = follow_until_end();
+    Result<> result = follow_until(end);
     cluster_.stop_download();
     if (full_.valid()) full_.wait();
     if (deletion_.valid()) deletion_.wait();
@@ -95,7 +98,7 @@ class ArchiveRun {
   }
 
  private:
-  Result<> follow_until_end() {
+  Result<> follow_until(const std::future<void>& end) {
     const bool is_once = arguments_.has("--once");
     // Each upload costs money, and members keep their log for 15 s (core B1).
     const bool is_bucket = is_bucket_url(folder_.path);
@@ -116,7 +119,7 @@ class ArchiveRun {
       if (followed && !is_busy() && archiver_.wants_full()) start_full();
       const Duration pause =
           archiver_.is_complete() || !followed ? interval : std::min<Duration>(interval, usual_interval / 4);
-      is_last = wait_for_end_signal(signals_, std::max(pause - (os::boot_now() - begun), Duration::zero())) != 0;
+      is_last = end.wait_for(pause - (os::boot_now() - begun)) == std::future_status::ready;
     }
   }
 
@@ -190,7 +193,6 @@ class ArchiveRun {
   const ClientCommand& command_;
   const Arguments& arguments_;
   const archive::Folder& folder_;
-  SignalQueue signals_;
   ArchivedCluster cluster_;
   archive::Archiver archiver_;
   archive::Retention retention_;
@@ -224,18 +226,39 @@ Result<int> verify_archive(const archive::Folder& folder, bool is_json) {
   return damage.empty() ? printed : kUnreadable;
 }
 
+// Runs `work`, whose argument becomes ready at the first signal. A store that hangs delays the end by minutes, so with
+// a bucket a second signal ends the process.
+Result<> run_until_signal(bool is_bucket, const std::function<Result<>(const std::future<void>&)>& work) {
+  SignalQueue signals;
+  std::promise<void> ending;
+  const std::future<void> end = ending.get_future();
+  int count = 0;
+  const auto on_signal = [&](int /*number*/) {
+    ++count;
+    if (count == 1) ending.set_value();
+    if (!is_bucket) return;
+    print_error(count == 1 ? "witan: uploading the last changes; a second signal ends the archiver at once"
+                           : "witan: the archive may lack the last changes");
+    if (count > 1) std::_Exit(kError);
+  };
+  return run_with_signals(signals, [&] { return work(end); }, on_signal);
+}
+
 Result<int> use_archive(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const auto place = TRY(disk_of(arguments.text("DIRECTORY")));
   env::Disk& disk = *place;
   const archive::Folder folder = TRY(archive_folder(disk, arguments.text("DIRECTORY"), arguments.text("--key-file")));
   if (arguments.has("--verify")) return verify_archive(folder, command.json);
   TRY(disk.make_directory(folder.path));
-  const auto lock = disk.lock(folder.path);
+  auto lock = disk.lock(folder.path);
   if (!lock && lock.error().code == Code::Exists && !is_bucket_url(folder.path))
     return fail(Code::Exists,
                 fmt::format("another process uses {}: give each archiver its own directory", folder.path));
   if (!lock) return lock.error();
-  TRY(ArchiveRun(client, command, arguments, folder).run());
+  TRY(run_until_signal(is_bucket_url(folder.path), [&](const std::future<void>& end) {
+    const auto held = std::move(*lock);  // its release may hang, too
+    return ArchiveRun(client, command, arguments, folder).run(end);
+  }));
   return kDone;
 }
 
