@@ -11,6 +11,7 @@
 #include "program/cli/access/password_input.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
+#include "program/cli/terminal.h"
 
 namespace witan::cli {
 namespace {

@@ -7,7 +7,6 @@
 
 #include "foundation/os/disk.h"
 #include "program/buckets/bucket_disk.h"
-#include "program/cli/key_text.h"
 #include "program/cli/terminal.h"
 
 namespace witan::cli {
