@@ -100,8 +100,12 @@ def test_permits_of_a_killed_and_a_paused_holder_go_to_the_first_waiters(start, 
     assert [killed.answer(), paused.answer()] == ["ok", "ok"]
     refusal = start("synchronizer", "/permits").ask("acquire 3")
     assert refusal.startswith("refused: the key /permits/semaphore.v1.2/"), refusal
+    print("the line before:", keys(endpoints, "/permits"))
     kill_and_pause(killed, paused)
-    assert [first.answer(), second.answer()] == ["ok", "ok"]
+    try:
+        assert [first.answer(), second.answer()] == ["ok", "ok"]
+    finally:  # a new key shows that a waiter has lost its lease, and so its place
+        print("the line after:", keys(endpoints, "/permits"))
     assert len(keys(endpoints, "/permits")) == 3
     check_that_it_lost(paused)
     first.process.stdin.close()  # an orderly exit
