@@ -210,6 +210,7 @@ TEST_F(LibraryPlacementTest, WrongCallsFailAtOnce) {
   EXPECT_EQ(router.call(caller, "k", "who", "", 60s).error().code, Code::NotFound);
   ASSERT_TRUE(placement.create({.partitions = 1}));
   const Router fresh(client, "/p");
+  ASSERT_TRUE(fresh.partitions());  // the short waits below must not include the first read
   EXPECT_EQ(fresh.find("k", 20ms).error().code, Code::Timeout);
   EXPECT_EQ(fresh.call(caller, "k", "who", "", 20ms).error().code, Code::Unavailable);
   Node& node = join({.id = "a"});
