@@ -28,8 +28,14 @@ std::vector<char*> pointers_to(std::vector<std::string>& words) {
   return pointers;
 }
 
+// The two ends of the socket between the owner and its watchdog.
+struct ChannelEnds {
+  int owner = -1;
+  int watchdog = -1;
+};
+
 // Starts the watchdog as a copy of this process, which is the fastest way for a small process.
-Result<pid_t> fork_watchdog(const ProgramSpec& spec, const ProgramImage& image, int channel) {
+Result<pid_t> fork_watchdog(const ProgramSpec& spec, const ProgramImage& image, ChannelEnds channel) {
   sigset_t all;
   sigfillset(&all);
   sigset_t former;
@@ -37,8 +43,10 @@ Result<pid_t> fork_watchdog(const ProgramSpec& spec, const ProgramImage& image, 
   const pid_t watchdog = ::fork();
   const int error = errno;
   if (watchdog == 0) {
+    // The program would inherit this copy until its start, and so hide the owner's death from the watchdog.
+    ::close(channel.owner);
     for (int stream = STDIN_FILENO; stream <= STDERR_FILENO; ++stream) ::dup2(spec.streams[stream], stream);
-    become_watchdog(channel, image);
+    become_watchdog(channel.watchdog, image);
   }
   ::pthread_sigmask(SIG_SETMASK, &former, nullptr);
   if (watchdog < 0) return start_error(error);
@@ -77,9 +85,9 @@ Result<pid_t> spawn_watchdog(const ProgramSpec& spec, const ProgramImage& image,
   return watchdog;
 }
 
-Result<pid_t> start_watchdog(const ProgramSpec& spec, const ProgramImage& image, int channel) {
+Result<pid_t> start_watchdog(const ProgramSpec& spec, const ProgramImage& image, ChannelEnds channel) {
   if (spec.rules.owner == ProgramOwner::Command) return fork_watchdog(spec, image, channel);
-  Result<pid_t> spawned = spawn_watchdog(spec, image, channel);
+  Result<pid_t> spawned = spawn_watchdog(spec, image, channel.watchdog);
   if (spawned || spawned.error().code == Code::Exhausted) return spawned;
   return fork_watchdog(spec, image, channel);  // as in a chroot without /proc
 }
@@ -99,7 +107,7 @@ Result<std::unique_ptr<ProcessTree>> ProcessTree::prepare(ProgramSpec spec) {
   Descriptor ours(sockets[0]);
   const Descriptor theirs(sockets[1]);
   if (::send(ours.get(), &spec.rules, sizeof spec.rules, MSG_NOSIGNAL) < 0) return start_error(errno);
-  const pid_t watchdog = TRY(start_watchdog(spec, image, theirs.get()));
+  const pid_t watchdog = TRY(start_watchdog(spec, image, {ours.get(), theirs.get()}));
   return std::unique_ptr<ProcessTree>(new ProcessTree(std::move(ours), watchdog));
 }
 

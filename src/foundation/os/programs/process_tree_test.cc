@@ -59,6 +59,10 @@ class Script {
     for (char letter = 0; ::read(output_[0], &letter, 1) == 1 && letter != '\n';) text += letter;
     return text;
   }
+  bool output_ends() {
+    pollfd output{.fd = output_[0], .events = POLLIN};
+    return ::poll(&output, 1, 30'000) == 1 && line().empty();
+  }
   void proceed() { EXPECT_EQ(::write(input_[1], "\n", 1), 1); }
   // Runs kFamily up to its last line.
   void start_family() {
@@ -145,6 +149,16 @@ TEST(ProcessTree, ProgramThatExitsAfterTheDeathOfItsOwnerLeavesNoProcess) {
   ::kill(watchdog, SIGCONT);
   script.end();
   EXPECT_EQ(script.survivors(), "nnn");
+}
+
+TEST(ProcessTree, DeathOfTheOwnerBeforeTheStartLeavesNoProcess) {
+  Script script("echo ran");
+  // Unlike shutdown(), the death of a process ends a socket only if no other process has a copy.
+  std::array<int, 2> ended{};
+  ASSERT_EQ(::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ended.data()), 0);
+  ::dup2(ended[0], script.tree->descriptor());
+  for (const int end : ended) ::close(end);
+  EXPECT_TRUE(script.output_ends());
 }
 
 TEST(ProcessTree, ProgramWithoutTimeNeverRuns) {
