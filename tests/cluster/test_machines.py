@@ -75,6 +75,9 @@ def test_granted_credentials_can_grow_and_end(machine_network):
     for call in calls:
         operator.run(call.format("app"), 1)
         operator.retry(call.format("new"))
+    assert "--renew" in operator.run("witan grant app --file -", 1)
+    operator.run("witan grant app --renew --file - > new.context")
+    operator.retry(calls[0].format("new"))
     operator.run("witan grant app --revoke && witan grant app --read /other/")
     for call in calls:
         operator.run(call.format("new"), 1)

@@ -159,18 +159,26 @@ class Grant {
     const bool exists = std::ranges::count(users, name_) > 0;
     if (arguments_.has("--revoke")) return revoke(users);
     if (!exists && arguments_.has("--renew")) return fail(Code::NotFound, "there is no user " + name_);
+    // The caller would take the report below for a context.
+    if (exists && !arguments_.has("--renew") && prints_context())
+      return fail(Code::Exists, name_ + " exists: add --renew for a new context, or leave out --file to add rights");
     if (exists && !arguments_.has("--renew")) {
       TRY(add_rights(rights));
       TRY(calls_.grant_role(name_, name_));
       return report("added the rights to the existing user; --renew also writes a new context");
     }
-    TRY(check_file());
+    if (!prints_context()) TRY(check_file());
     TRY(add_rights(rights));
-    TRY(issue_credentials(exists));
+    const std::string context = TRY(issue_credentials(exists));
+    if (prints_context())
+      return SetupReport{context, wire::JsonObject().field("user", name_).field("context", context).line()};
+    TRY(os::replace_file(path_, context, 0600));
     return report("wrote " + path_);
   }
 
  private:
+  bool prints_context() const { return path_ == "-"; }
+
   SetupReport report(const std::string& result) const {
     return {fmt::format("{}: {}\n", name_, result),
             wire::JsonObject().field("user", name_).bytes("result", result).line()};
@@ -195,7 +203,8 @@ class Grant {
     return consul_ ? grant_consul_rules(*consul_, name_, rights.rules) : Result<>();
   }
 
-  Result<> issue_credentials(bool user_exists) const {
+  // Returns the text of the new context.
+  Result<std::string> issue_credentials(bool user_exists) const {
     const os::Context& own = *connection_.context;
     const std::string password = fmt::format("{:016x}{:016x}", os::random_seed(), os::random_seed());
     os::CredentialText text{.fields = {{"user", name_}, {"password", password}},
@@ -205,8 +214,7 @@ class Grant {
     if (consul_) text.fields["token"] = TRY(replace_granted_token(*consul_, name_));
     TRY(user_exists ? calls_.change_password(name_, password) : calls_.add_user(name_, password));
     TRY(calls_.grant_role(name_, name_));
-    const std::string bytes = TRY(os::format_context(text));
-    return os::replace_file(path_, bytes, 0600);
+    return os::format_context(text);
   }
 
   // The rights go, too, because a later grant to this name would inherit them. The user goes last, so that the command
@@ -262,7 +270,7 @@ CommandFamily grant_command() {
       {"--sessions", Kind::Switch, "may create and destroy all sessions of Consul, as its locks need"},
       {"--agent", Kind::Switch, "may register a node, and read all services for its DNS"},
       {"--node", Kind::Name, "with --agent: the name of the node (default: NAME)", "NAME"},
-      {"--file", Kind::Name, "the new context (default: NAME.context)", "FILE"},
+      {"--file", Kind::Name, "the new context; - prints it (default: NAME.context)", "FILE"},
       {"--renew", Kind::Switch, "replace the password and the token, which ends the old context"},
       {"--revoke", Kind::Switch, "delete the user, the token, the role and the policy"}};
   return {"grant",
