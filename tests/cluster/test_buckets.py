@@ -147,6 +147,20 @@ def test_archiver_outlasts_an_outage_and_reports_no_backup_meanwhile(run, store,
     assert "all files are whole" in run("archive", url, "--verify")
 
 
+def test_file_that_cannot_be_fetched_is_not_called_damaged(run, store):
+    def refuse_full_backups(request, _):
+        return (503, "") if request.command == "GET" and request.path.endswith(".full") else None
+
+    once = ("archive", "s3://backups/unfetched", "--once", "--interval", "200ms")
+    run(*once)
+    run("put", "a", "b")
+    run(*once)
+    before = names(store, "unfetched")
+    with relay(store, refuse_full_backups) as address:
+        said = run(*once, address=address, code=1)
+    assert "503" in said and "new full backup" not in said and names(store, "unfetched") == before
+
+
 def test_kill_during_an_upload_leaves_no_file_and_no_parts(run, store, member):
     url, uploading, killed = "s3://backups/killed", threading.Event(), threading.Event()
 

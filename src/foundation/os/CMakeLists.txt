@@ -1,6 +1,7 @@
-# ThreadSanitizer must see the locks of spdlog, so sanitized builds compile its sources.
+# ThreadSanitizer must see the locks of spdlog, so sanitized builds compile its sources. So does a portable build,
+# because Debian's library needs a newer C++ runtime than a wheel may ask for.
 set(spdlog spdlog::spdlog)
-if(WITAN_SANITIZE)
+if(WITAN_SANITIZE OR WITAN_PORTABLE)
   set(spdlog spdlog::spdlog_header_only)
 endif()
 
@@ -13,7 +14,7 @@ witan_module(
           authority.cc certificate_network.cc plain_port.cc revocations.cc tls_connector.cc
           tls_credentials.cc tls_rules.cc cipher_suites.cc unix_socket.cc pooled_loop.cc thread_pool.cc
           tls_advice.cc tls_client.cc certified_hosts.cc certificate_chain.cc certificate_review.cc java_key_store.cc
-          java_names.cc self_signed.cc name_service.cc
+          java_names.cc self_signed.cc name_service.cc openssl_places.cc
   HEADERS certificate_files.h cluster_key.h connection_counts.h descriptor.h dialer.h disk.h input_file.h interfaces.h
           launcher.h listener.h log.h loop.h loop_impl.h machine.h memory.h names.h network.h read_buffer_size.h
           line_file.h
@@ -22,7 +23,7 @@ witan_module(
           tls_connector.h tls_credentials.h tls_policy.h tls_rules.h cipher_suites.h unix_socket.h pooled_loop.h
           thread_pool.h
           tls_advice.h tls_client.h certified_hosts.h pause.h boot_time.h certificate_chain.h certificate_review.h
-          java_key_store.h java_names.h self_signed.h name_service.h
+          java_key_store.h java_names.h self_signed.h name_service.h openssl_places.h
   TESTS certificates_test.cc connection_counts_test.cc disk_test.cc log_test.cc loop_test.cc machine_test.cc
         memory_test.cc network_test.cc read_buffer_size_test.cc resolver_test.cc signals_test.cc tls_network_test.cc
         certificate_network_test.cc pooled_loop_test.cc worker_test.cc

@@ -17,6 +17,7 @@
 #include "foundation/base/x509.h"
 #include "foundation/os/input_file.h"
 #include "foundation/os/java_key_store.h"
+#include "foundation/os/openssl_places.h"
 
 namespace witan::os {
 namespace {
@@ -98,12 +99,23 @@ Result<std::string> pem_of_pkcs12(PKCS12* store, const std::string& password) {
 Result<FileContents> parse_old_pkcs12(PKCS12* store, const std::string& password) {
   using Provider = OpenSslPointer<OSSL_PROVIDER, OSSL_PROVIDER_unload>;
   const OpenSslPointer<OSSL_LIB_CTX, OSSL_LIB_CTX_free> instance(OSSL_LIB_CTX_new());
+  const std::string providers = openssl_providers_folder();
+  if (!providers.empty()) OSSL_PROVIDER_set_default_search_path(instance.get(), providers.c_str());
   const Provider usual(OSSL_PROVIDER_load(instance.get(), "default"));
   const Provider legacy(OSSL_PROVIDER_load(instance.get(), "legacy"));
   OSSL_LIB_CTX* const before = OSSL_LIB_CTX_set0_default(instance.get());  // of this thread
   const Result<std::string> text = pem_of_pkcs12(store, password);
   OSSL_LIB_CTX_set0_default(before);
   return text ? parse_pem(*text, "") : text.error();
+}
+
+Result<> use_system_authorities(SSL_CTX* context) {
+  if (SSL_CTX_set_default_verify_dir(context) != 1 || SSL_CTX_set_default_verify_store(context) != 1)
+    return fail(Code::Invalid, "cannot use the system's certificates of authorities");
+  // A missing or empty file is no error, because the folder or the caller may have the needed authority.
+  SSL_CTX_load_verify_file(context, system_authorities_file().c_str());
+  ERR_clear_error();
+  return {};
 }
 
 // One JKS file may be both stores.
@@ -223,8 +235,8 @@ Result<std::vector<std::string>> authorities_in_pem(const std::string& path) {
 Result<> load_certificate_files(SSL_CTX* context, const CertificateFiles& files, TlsUse use) {
   if (!files.authorities.empty()) {
     TRY(use_authorities(context, files, use));
-  } else if ((use == TlsUse::Client || files.trusts_system) && SSL_CTX_set_default_verify_paths(context) != 1) {
-    return fail(Code::Invalid, "cannot use the system's certificates of authorities");
+  } else if (use == TlsUse::Client || files.trusts_system) {
+    TRY(use_system_authorities(context));
   }
   if (!files.authorities_text.empty()) TRY(load_authority_text(context, files.authorities_text));
   if (files.issue) return use_own_text(context, TRY(files.issue()));

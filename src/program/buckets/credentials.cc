@@ -25,7 +25,7 @@ Result<Credentials> credentials_of(std::string_view id, std::string_view secret,
                 "no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a profile with these keys, or a web "
                 "identity");
   }
-  if (std::ranges::all_of(found.id + found.session_token, [](char c) { return c > ' '; })) return found;
+  if (std::ranges::all_of(found.id + found.session_token, [](char c) { return c > ' ' && c <= '~'; })) return found;
   return fail(Code::Refused, "the access key or the session token has a space or a control character");
 }
 

@@ -14,6 +14,7 @@
 
 #include "foundation/base/text.h"
 #include "foundation/os/boot_time.h"
+#include "foundation/os/openssl_places.h"
 #include "program/buckets/transport.h"
 
 namespace witan::buckets {
@@ -160,7 +161,8 @@ Result<std::unique_ptr<Transport>> make_curl_transport(const std::string& author
   if (handle == nullptr) return fail(Code::Refused, "a bucket needs libcurl: install it, on Debian as libcurl4");
   const CurlLibrary curl{handle};
   const curl_version_info_data& found = *curl.version(CURLVERSION_NOW);
-  if (found.version_num >= kOldestCurl) return std::make_unique<CurlTransport>(curl, authorities);
+  if (found.version_num >= kOldestCurl)
+    return std::make_unique<CurlTransport>(curl, authorities.empty() ? os::system_authorities_file() : authorities);
   return fail(Code::Refused,
               fmt::format("a bucket needs libcurl 7.88 or later, and this machine has {}", found.version));
 }

@@ -85,7 +85,8 @@ constexpr Setting kClusterSettings[] = {
      "with --cluster, after the loss of a majority: the member NAME replaces the cluster with this id, once (default: "
      "none)",
      set_recovery},
-    {"restore-from", "PATH", "with --cluster: a founding starts from this backup or archive (default: none)",
+    {"restore-from", "PATH",
+     "with --cluster: a founding starts from this backup or archive, also s3:// (default: none)",
      set_cluster_text<&ClusterConfig::restore_from>},
     {"restore-to", "REVISION|TIME", "the moment in that archive (default: the newest one)",
      set_cluster_text<&ClusterConfig::restore_to>},
