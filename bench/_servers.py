@@ -5,18 +5,16 @@ import pathlib
 import re
 import statistics
 import sys
+import time
 
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests" / "support"))
 
-TICKS = os.sysconf("SC_CLK_TCK")
-
 
 def cpu_seconds(pid):
     """Returns the user and system time of all threads of a process so far."""
-    fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / TICKS
+    return time.clock_gettime(~pid << 3 | 2)  # Linux's id of that clock; /proc counts only hundredths of a second
 
 
 def _memory(pid, name):

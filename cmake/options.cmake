@@ -21,6 +21,9 @@ set(CMAKE_CXX_FLAGS_RELEASE "-O2")
 set(CMAKE_CXX_FLAGS_DEBUG "-O0 -g")
 set(WITAN_TEST_FLAGS -O0) # the optimiser would take longer than the tests run
 set(WITAN_COLD_FLAGS $<IF:$<CONFIG:Release>,-O1,-O0>) # for WITAN_COLD_MODULES
+if(WITAN_PORTABLE)
+  set(WITAN_COLD_FLAGS -O2) # a release is built once, and runs often
+endif()
 set(CMAKE_C_FLAGS_RELEASE "${CMAKE_CXX_FLAGS_RELEASE}")
 
 # Messages and debug information contain paths relative to the project's root. Clones in different folders therefore

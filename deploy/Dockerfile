@@ -3,7 +3,7 @@
 FROM debian:12 AS build
 WORKDIR /src
 COPY . .
-RUN ./dev package --version 1
+RUN ./dev package --version 1 --debian-only
 
 FROM debian:12-slim
 COPY --from=build /src/build/packages/witan_*.deb /tmp/

@@ -1,6 +1,7 @@
-# Three members with TLS for clients and peers (docs/move/from-etcd.md). For another namespace, replace `default` below.
+# Three members with TLS for clients and peers (docs/move/from-etcd.md). For another namespace or domain, replace
+# `default` or `cluster.local` below. The chart in deploy/chart serves all three APIs, and repairs itself.
 #   witan cert authority
-#   witan cert member 'witan=*.witan.default.svc,witan-client.default.svc'
+#   witan cert member 'witan=*.witan,*.witan.default.svc,*.witan.default.svc.cluster.local,witan-client,witan-client.default.svc,witan-client.default.svc.cluster.local'
 #   witan cert client root
 #   kubectl create secret generic witan-tls --from-file=certs/ca.pem --from-file=certs/witan.pem --from-file=certs/witan.key
 #   kubectl apply -f deploy/statefulset.yaml
@@ -63,7 +64,7 @@ spec:
             matchLabels: {app: witan}
       containers:
         - name: witan
-          image: witan  # the name under which your cluster finds the image of deploy/Dockerfile
+          image: witan  # the name under which your cluster finds the image of ./dev package or deploy/Dockerfile
           imagePullPolicy: IfNotPresent
           command:
             - etcd

@@ -5,6 +5,7 @@ import json
 import subprocess
 
 import debian13
+import install
 import project
 import python_package
 import stages
@@ -16,13 +17,20 @@ RELEASES = json.loads((ROOT / "tests/released/levels.json").read_text())
 # The marks of the black-box tests of each part.
 MARKS = {
     "upgrade": "accept and released",
-    "install": "accept and not released and not agent and not etcd and not moving",
+    "install": "accept and not released and not agent and not etcd and not moving and not packaged",
     "agent": "accept and agent",
     "etcd": "accept and etcd",
     "moving": "accept and moving",
     "soak": "soak",
 }
-PARTS = ("code", "access", *MARKS, "python", "debian13")
+# The parts that try the files of `./dev package`: their tests in tests/delivery, and the architectures that these need.
+DELIVERY = {
+    "release": ("test_release_files.py", ["amd64"]),
+    "arm64": ("test_arm64.py", ["amd64", "arm64"]),
+    "kubernetes": ("test_kubelet.py", ["amd64"]),
+    "systemd": ("test_systemd.py", []),
+}
+PARTS = ("code", "access", *MARKS, *DELIVERY, "python", "debian13")
 
 # The part `access` repeats the tests with these words in their names or in the names of their files.
 ACCESS_WORDS = ("access", "acl", "audit", "auth", "login", "rights", "security", "switching_on", "token")
@@ -55,6 +63,14 @@ def run_access_tests(name: str | None, tally: suites.Tally) -> None:
                       at_once=3, variables={"WITAN_API_THREADS": ACCESS_THREADS})
 
 
+def run_delivery_tests(part: str, name: str | None, tally: suites.Tally) -> None:
+    tests, architectures = DELIVERY[part]
+    folder = ROOT / "build" / "tested-packages"  # build/packages may hold a release
+    install.write_packages(folder, "1+test", architectures, wheel=part == "release")
+    suites.run_pytest("tests", tally, name=f"{tests} and ({name})" if name else tests, marked="packaged",
+                      variables={"WITAN_PACKAGES": str(folder)})
+
+
 def command(options: argparse.Namespace) -> None:
     tally = suites.Tally()
     for part in [options.part] if options.part else PARTS:
@@ -67,6 +83,9 @@ def command(options: argparse.Namespace) -> None:
         project.build("release", "witan_installable")
         if part == "access":
             run_access_tests(options.name, tally)
+            continue
+        if part in DELIVERY:
+            run_delivery_tests(part, options.name, tally)
             continue
         if part == "python":
             suites.run_pytest("python", tally, name=options.name, variables=python_package.install())

@@ -26,7 +26,7 @@ examples:
   ./dev cluster 3                 three members on this machine, until Ctrl-C
   ./dev demo                      an application on three members, whose leaders are killed
   ./dev install ~/witan           the server, the command line, completions and the C++ client library
-  ./dev package                   the same as Debian packages, and the Python wheel, in build/packages
+  ./dev package                   Debian packages, an archive, an image and the Python wheel, in build/packages
   ./dev test                      all tests that must pass before a commit
   ./dev test raft                 the unit tests of the module raft
   ./dev test Lease                every test whose name contains "Lease"
@@ -36,6 +36,8 @@ examples:
   ./dev accept upgrade            build the releases, then upgrade and roll back their clusters under load
   ./dev accept agent              Patroni behind client agents while members are killed; more seeds against Consul
   ./dev accept moving             logins through a real KDC, and a job of Nomad with its workload identity
+  ./dev accept release            the archive on glibc 2.34 and Debian 13, the image, and the wheel
+  ./dev accept kubernetes         the image and the chart on a real kubelet in a virtual machine
   ./dev sim                       random simulated worlds for one minute
   ./dev sim 42                    repeat the world of seed 42
   ./dev bench etcd                compare speed and memory with etcd, ZooKeeper and Consul
@@ -47,6 +49,7 @@ PRESETS = ("release", "gcc", "debug", "planted", "asan", "asan-quick", "tsan")
 
 # The targets that a script of bench/ runs, besides the server.
 BENCH_PROGRAMS = {
+    "builds": ("zookeeper_load",),
     "crowd": ("crowd_load",),
     "recovery": ("crowd_load",),
     "etcd": ("floor_server", "zookeeper_load"),
@@ -133,8 +136,7 @@ def parser():
     made.add_argument("--python", action="store_true", help="run examples/shop.py in place of examples/shop.cc")
     made = command("install", install.install, "build release and install the program and the library in a directory")
     made.add_argument("directory", help="such as /usr/local, or ~/witan")
-    made = command("package", install.package, "build release and replace the packages and the wheel in build/packages")
-    made.add_argument("--version", help="version of the packages (default: from the project's version and the commit)")
+    install.add_package_arguments(command("package", install.package, "replace the release's files in build/packages"))
     made = command("test", stages.command, "build and run unit tests, a short simulation and short black-box tests")
     made.add_argument("name", nargs="?", help="a module of src/, to run its unit tests; or a part of test names")
     made.add_argument("--all", action="store_true", help="also run sanitizers, fuzzers, deliberate bugs, long tests")

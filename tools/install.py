@@ -5,10 +5,15 @@ import re
 import shutil
 import subprocess
 import tempfile
+from collections.abc import Sequence
 from pathlib import Path
 
+import portable_build
 import project
 import python_package
+import release_archive
+import release_wheel
+from bundle import Bundle
 from project import ROOT, Failed, say
 
 UMASK = 0o022  # other users must be able to read the installed folders
@@ -40,18 +45,59 @@ def package_version(root: Path) -> str:
     return f"{release}+{count}.g{git('rev-parse', '--short=7', 'HEAD')}{modified}"
 
 
-def package(options: argparse.Namespace) -> None:
-    version = options.version or package_version(ROOT)
-    if not re.fullmatch(r"[0-9][A-Za-z0-9.+~]*", version):
-        raise Failed(f"{version} is no version: begin with a digit, and use only letters, digits and . + ~")
-    project.build("release", "witan_installable", tests=False)
-    folder = ROOT / "build" / "packages"
+def write_debian_packages(version: str, folder: Path) -> None:
     with tempfile.TemporaryDirectory() as staging:
         command = ["cpack", "-R", version, "-B", staging]
         if subprocess.run(command, cwd=project.build_dir("release"), umask=UMASK, check=False).returncode != 0:
             raise Failed("the packages were not built; the reason is above")
         shutil.rmtree(folder, ignore_errors=True)
         folder.mkdir()
-        for made in sorted(Path(staging).glob("*.deb")):
-            say(f"built {shutil.move(made, folder)}")
-    say(f"built {python_package.portable_wheel(folder)}")
+        for made in Path(staging).glob("*.deb"):
+            shutil.move(made, folder)
+
+
+def write_portable_files(architecture: str, version: str, folder: Path, *, has_wheel: bool) -> None:
+    built = portable_build.build(architecture, "witan", *(["witan_shared"] if has_wheel else []))
+    say(f"packing the files for {architecture}")
+    bundle = Bundle(architecture)
+    release_archive.write_archive(bundle, built / "witan", version, folder)
+    if shutil.which("umoci"):
+        release_archive.write_image(bundle, built / "witan", version, folder)
+    else:
+        say("no image was made, because it needs umoci")
+    if has_wheel:
+        release_wheel.write(bundle, built, version, folder)
+
+
+def write_packages(folder: Path, version: str, architectures: Sequence[str], *, wheel: bool = True) -> None:
+    """Replaces `folder`. Without the tools of the archive, it gets only the Debian packages and a wheel."""
+    project.build("release", "witan_installable", tests=False)
+    write_debian_packages(version, folder)
+    missing = release_archive.missing_tools() if architectures else []
+    for architecture in [] if missing else architectures:
+        write_portable_files(architecture, version, folder, has_wheel=wheel and architecture == "amd64")
+    if wheel and not list(folder.glob("*.whl")):
+        python_package.portable_wheel(folder)
+    names = sorted(file.name for file in folder.iterdir())
+    (folder / "SHA256SUMS").write_text(project.output_of("sha256sum", *names, folder=folder))
+    for name in names:
+        say(f"built {folder / name}")
+    if missing:
+        say(f"no archive and no image were made, because they need {', '.join(missing)}")
+
+
+def package(options: argparse.Namespace) -> None:
+    version = options.version or package_version(ROOT)
+    if not re.fullmatch(r"[0-9][A-Za-z0-9.+~]*", version):
+        raise Failed(f"{version} is no version: begin with a digit, and use only letters, digits and . + ~")
+    architectures = [] if options.no_archive or options.debian_only else sorted(set(options.arch or ["amd64"]))
+    write_packages(ROOT / "build" / "packages", version, architectures, wheel=not options.debian_only)
+
+
+def add_package_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--version", help="of the packages (default: from the project's version and the commit)")
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--arch", action="append", choices=portable_build.MACHINES,
+                        help="processor of the archive and the image; may be repeated (default amd64)")
+    choice.add_argument("--no-archive", action="store_true", help="make only the Debian packages and a wheel")
+    choice.add_argument("--debian-only", action="store_true", help="make only the Debian packages")

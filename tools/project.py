@@ -28,6 +28,15 @@ def passes(command: Sequence[str | Path], folder: Path = ROOT) -> bool:
     return done.returncode == 0
 
 
+def output_of(*command: str | Path, folder: Path = ROOT) -> str:
+    """Runs a command that must succeed, and returns its standard output."""
+    done = subprocess.run(command, cwd=folder, env=os.environ | {"LC_ALL": "C.UTF-8"}, stdin=subprocess.DEVNULL,
+                          capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        raise Failed(f"{Path(command[0]).name} failed:\n{done.stdout[-2000:]}{done.stderr[-4000:]}")
+    return done.stdout
+
+
 def build_dir(preset):
     return ROOT / "build" / preset
 

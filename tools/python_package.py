@@ -30,13 +30,17 @@ def compile_command(source: Path) -> dict[str, str]:
     return {"directory": str(ROOT), "file": str(source), "command": command}
 
 
-def plain_wheel() -> Path:
-    """Returns a wheel that needs the libraries of this system."""
+def release_build() -> Path:
     project.build("release", "witan", "witan_shared", tests=False)
+    return Path(project.build_dir("release"))
+
+
+def plain_wheel(built: Path) -> Path:
+    """Returns a wheel with the programs of the folder `built`, which needs the libraries of this system."""
     say("building the Python package")
     folder = BUILD / "plain"
     shutil.rmtree(folder, ignore_errors=True)
-    defined = {"WITAN_BUILT": project.build_dir("release"), "CMAKE_CXX_COMPILER": os.environ.get("CXX", "clang++-19"),
+    defined = {"WITAN_BUILT": built, "CMAKE_CXX_COMPILER": os.environ.get("CXX", "clang++-19"),
                "CMAKE_CXX_COMPILER_LAUNCHER": ROOT / "cmake" / "compile.sh"}
     settings = [f"build-dir={BUILD / 'cmake'}", *(f"cmake.define.{name}={value}" for name, value in defined.items())]
     flags = [f"--config-settings={setting}" for setting in settings]
@@ -47,19 +51,24 @@ def plain_wheel() -> Path:
 
 def install() -> dict[str, str]:
     """Returns the variables with which Python finds the package."""
-    wheel = plain_wheel()
+    wheel = plain_wheel(release_build())
     shutil.rmtree(SITE, ignore_errors=True)
     if not passes([tools() / "pip", "install", "--no-index", "--target", SITE, wheel]):
         raise Failed("the Python package was not installed; the reason is above")
     return {"PYTHONPATH": str(SITE)}
 
 
-def portable_wheel(folder: Path) -> Path:
-    """Writes a wheel that needs only the C and C++ runtime."""
-    wheel = plain_wheel()
-    programs = (project.witan(), project.build_dir("release") / "src/client/library/libwitan.so")
+def with_libraries(wheel: Path, built: Path, folder: Path, *flags: str) -> Path:
+    """Writes a copy of a plain wheel that needs only the C and C++ runtime. `flags` are for auditwheel."""
+    programs = (built / "witan", built / "src/client/library/libwitan.so")
     wheel_licenses.add(wheel, programs, {"nanobind": next(site_of_tools().glob("nanobind-*/licenses/LICENSE"))})
     path = f"PATH={tools()}:{os.environ['PATH']}"  # for patchelf
-    if not passes(["env", path, "auditwheel", "repair", "--wheel-dir", folder, wheel]):
+    if not passes(["env", path, "auditwheel", "repair", *flags, "--wheel-dir", folder, wheel]):
         raise Failed("the libraries were not added to the wheel; the reason is above")
     return next(folder.glob("*.whl"))
+
+
+def portable_wheel(folder: Path) -> Path:
+    """Writes a wheel for systems that are at least as new as this one."""
+    built = release_build()
+    return with_libraries(plain_wheel(built), built, folder)

@@ -43,10 +43,10 @@ class Machine:
         self.network.stack.callback(process.kill)
         return process
 
-    def run(self, line, code=0):
+    def run(self, line, code=0, timeout_s=60):
         """Returns both outputs. `code` is the expected exit code; None: any."""
         process = self._popen(line, stdout=subprocess.PIPE)
-        output = process.communicate(timeout=60)[0]
+        output = process.communicate(timeout=timeout_s)[0]
         assert code in (None, process.returncode), f"{line}: {process.returncode}: {output}"
         return output
 
@@ -55,8 +55,12 @@ class Machine:
 
     def start(self, line):
         """Starts the one background program of this machine, with a new log."""
-        with (self.folder / "log").open("w") as log:
-            self.process = self._popen("exec " + line, stdout=log)
+        self.process = self.spawn(line, "log")
+
+    def spawn(self, line, log_name):
+        """Starts a further background program, and returns its process."""
+        with (self.folder / log_name).open("w") as log:
+            return self._popen("exec " + line, stdout=log)
 
     def serve(self, flags=""):
         shutil.copy(self.network.operator.folder / "cluster.secret", self.folder)

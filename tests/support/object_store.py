@@ -1,4 +1,4 @@
-"""SeaweedFS on loopback, which checks signatures, and a relay before it that injects faults."""
+"""A local SeaweedFS, which checks signatures, and a relay before it that injects faults."""
 
 import contextlib
 import http.client
@@ -15,17 +15,21 @@ KEY, SECRET = "witan", "se/cr+et"
 PORTS = [f"{part}.port{kind}" for part in ("master", "volume", "filer", "s3") for kind in ("", ".grpc")]
 
 
+def program():
+    return conda_forge.installed("seaweedfs", "4.18") / "bin/weed"
+
+
 class Store:
-    def __init__(self, folder):
-        self.program = conda_forge.installed("seaweedfs", "4.18") / "bin/weed"
+    def __init__(self, folder, host="127.0.0.1"):
+        self.program, self.host = program(), host
         self.folder, self.ports, self.process = folder, {flag: harness.Port() for flag in PORTS}, None
-        self.address = self.ports["s3.port"].address
+        self.address = f"{host}:{self.ports['s3.port'].number}"
         identity = {"name": "admin", "credentials": [{"accessKey": KEY, "secretKey": SECRET}], "actions": ["Admin"]}
         (folder / "s3.json").write_text(json.dumps({"identities": [identity]}))
 
     def start(self):
-        words = [self.program, "server", "-s3", "-s3.config=s3.json",
-                 "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-s3.port.iceberg=0",
+        words = [self.program, "server", "-s3", "-s3.config=s3.json", "-dir=.",
+                 f"-ip={self.host}", f"-ip.bind={self.host}", "-master.telemetry=false", "-s3.port.iceberg=0",
                  "-master.electionTimeout=1s", "-master.volumeSizeLimitMB=256", "-volume.max=50",
                  *(f"-{flag}={port.number}" for flag, port in self.ports.items())]
         with (self.folder / "log").open("a") as log:

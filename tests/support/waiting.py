@@ -3,7 +3,7 @@
 import time
 
 
-def eventually(attempt, timeout_s=20, complaint="the condition stayed false", ignoring=()):
+def eventually(attempt, timeout_s=20, complaint="the condition stayed false", ignoring=(), pause_s=0.03):
     """Returns the first true result of `attempt`. The exceptions of `ignoring` count as false."""
     deadline = time.monotonic() + timeout_s
     while True:
@@ -13,7 +13,7 @@ def eventually(attempt, timeout_s=20, complaint="the condition stayed false", ig
         except ignoring as error:
             found = error
         assert time.monotonic() < deadline, f"{complaint} (after {timeout_s} s; last: {found})"
-        time.sleep(0.03)
+        time.sleep(pause_s)
 
 
 def wait_for(process, text, count=1):

@@ -20,7 +20,7 @@ witan_program(NAME witan SOURCES main.cc DEPS program/main LIBS ${allocator})
 # The loader reads all relocations, and a client agent keeps their pages: packing saves 240 KiB on each machine.
 include(CheckLinkerFlag)
 check_linker_flag(CXX "-Wl,--fatal-warnings,-z,pack-relative-relocs" WITAN_PACKS_RELOCATIONS)
-if(WITAN_PACKS_RELOCATIONS)
+if(WITAN_PACKS_RELOCATIONS AND NOT WITAN_PORTABLE) # packed relocations need glibc 2.36
   target_link_options(witan PRIVATE -Wl,-z,pack-relative-relocs -Wl,--gc-sections)
 endif()
 add_custom_command(TARGET witan POST_BUILD BYPRODUCTS "${CMAKE_BINARY_DIR}/consul" "${CMAKE_BINARY_DIR}/etcd"

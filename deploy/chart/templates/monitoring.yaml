@@ -1,0 +1,35 @@
+{{- /* The alerts and the dashboard take each job whose name begins with "witan" for one cluster. */ -}}
+{{- $job := printf "witan/%s/%s" .Release.Namespace .Release.Name }}
+{{- $metadata := merge (include "witan.metadata" (list . "") | fromYaml) (dict "labels" .Values.monitoring.labels) }}
+{{- if .Values.monitoring.podMonitor }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata: {{ toJson $metadata }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "witan.memberLabels" . | nindent 6 }}
+  podMetricsEndpoints:
+    - port: metrics
+      relabelings:
+        - {action: replace, targetLabel: job, replacement: {{ $job }}}
+        # A pod's address changes at each start, which would begin the waiting time of every alert again.
+        - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+{{- end }}
+{{- if .Values.monitoring.alerts }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata: {{ toJson $metadata }}
+spec:
+  {{- .Files.Get "files/alerts.yml" | replace `job=~"witan.*"` (printf "job=%q" $job) | nindent 2 }}
+  {{- if .Values.replicas }}
+        # Prometheus forgets a pod that does not run, so WitanClusterDown would stay silent.
+        - alert: WitanNoPods
+          expr: absent(up{job={{ quote $job }}})
+          for: 2m
+          labels: {severity: critical}
+          annotations: {summary: "No pod of {{ $job }} runs"}
+  {{- end }}
+{{- end }}

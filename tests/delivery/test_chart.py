@@ -1,0 +1,104 @@
+"""Lints and renders the chart without a cluster. test_kubelet.py runs it."""
+
+import json
+import re
+import subprocess
+
+import pytest
+import yaml
+
+import harness
+from commands import witan
+from kubernetes_bed import programs_of
+from library_package import run
+
+pytestmark = pytest.mark.long
+
+CHART = harness.REPOSITORY / "deploy/chart"
+EVERYTHING = {
+    "replicas": 5, "recover": "witan-1:ab", "certHosts": ["witan.example.net"], "tolerations": [{"operator": "Exists"}],
+    "settings": {"snapshot-entries": 1000000, "log-format": "json"}, "podAnnotations": {"note": "a: \"b\"\n{{ c }}"},
+    "monitoring": {"podMonitor": True, "alerts": True, "labels": {"team": "a"}},
+    "archive": {"to": "s3://b/new", "settings": {"keep": "14d"}}, "restore": {"from": "s3://b/old", "to": 12345678},
+    "backups": {"credentialsSecret": "s3", "keySecret": "key"},
+}
+
+
+def helm(*words, values, code=0):
+    done = subprocess.run([programs_of("kubernetes-helm") / "helm", *words, "--values=-"], env={}, text=True,
+                          input=json.dumps({"image": "witan:1"} | values), capture_output=True, check=False)
+    assert done.returncode == code, done.stdout + done.stderr
+    return done.stderr if code else done.stdout
+
+
+def rendered(values, *flags):
+    documents = yaml.safe_load_all(helm("template", "witan", CHART, "--namespace=team", *flags, values=values))
+    return {(one["kind"], one["metadata"]["name"]): one for one in documents if one}
+
+
+def members_of(values):
+    return rendered(values)["StatefulSet", "witan"]["spec"]
+
+
+@pytest.mark.parametrize("values", [{}, EVERYTHING])
+def test_chart_is_valid_and_the_same_at_each_rendering(values):
+    helm("lint", "--strict", CHART, values=values)
+    objects = rendered(values)
+    assert objects == rendered(values, "--is-upgrade", "--no-hooks", "--api-versions=monitoring.coreos.com/v1")
+    assert all(one["metadata"]["namespace"] == "team" and kind != "Secret" for (kind, _), one in objects.items())
+    source = "".join(file.read_text() for file in (CHART / "templates").iterdir())
+    assert not re.findall(r"lookup|\.Capabilities|\.Chart\.|lifecycle", source)
+
+
+def test_version_is_that_of_the_program():
+    assert yaml.safe_load((CHART / "Chart.yaml").read_text())["version"] in witan("--version")
+
+
+def test_values_reach_the_pods_unchanged_as_flags_that_exist():
+    objects, arguments = rendered(EVERYTHING), set()
+    for owner in (("StatefulSet", "witan"), ("Deployment", "witan-archiver")):
+        pod = objects[owner]["spec"]["template"]
+        assert EVERYTHING["podAnnotations"].items() <= pod["metadata"]["annotations"].items()
+        (container,) = pod["spec"]["containers"]
+        assert {one["name"] for one in container["volumeMounts"]} - {"data"} <= {
+            one["name"] for one in pod["spec"]["volumes"]}
+        flags = {word.partition("=")[0] for word in container["args"] if word.startswith("--")}
+        assert flags <= set(witan(container["args"][0], "--help").split())
+        arguments.update(container["args"])
+    assert {"--snapshot-entries=1000000", "--restore-to=12345678", "--keep=14d"} <= arguments
+
+
+def test_size_and_archiver_restart_no_member_and_no_value_changes_the_selector():
+    plain = members_of({})
+    changed = {"members": 5, "replicas": 7, "archive": EVERYTHING["archive"], "backups": EVERYTHING["backups"]}
+    assert members_of(changed)["template"] == plain["template"]
+    other = members_of(EVERYTHING | {"image": "witan:2", "podLabels": {"app.kubernetes.io/name": "other"}})
+    assert all(other[field] == plain[field] for field in ("selector", "volumeClaimTemplates", "serviceName"))
+    assert other["template"]["metadata"]["labels"] == plain["selector"]["matchLabels"]
+
+
+def test_platform_can_choose_user_and_group():
+    assert not re.search(r"runAsUser|runAsGroup|fsGroup\b", str(members_of({"podSecurityContext": {"fsGroup": None}})))
+
+
+@pytest.mark.parametrize(("values", "complaint"), [
+    ({"image": ""}, "set `image`"),
+    ({"replica": 5}, "'replica' not allowed"),
+    ({"members": 5, "replicas": 3}, "lower only `members` first"),
+    ({"recover": "witan-0"}, "/recover"),
+    ({"settings": {"data-dir": "/tmp"}}, "sets data-dir itself"),
+    ({"archive": {"to": "/tmp/backups"}}, "would end with its pod"),
+    ({"restore": {"to": 5}}, "need restore.from"),
+])
+def test_wrong_values_are_refused(values, complaint):
+    assert complaint in helm("template", CHART, values=values, code=1)
+
+
+def test_alerts_are_valid_and_watch_the_job_of_this_release(tmp_path):
+    objects = rendered(EVERYTHING)
+    job = objects["PodMonitor", "witan"]["spec"]["podMetricsEndpoints"][0]["relabelings"][0]["replacement"]
+    rules = objects["PrometheusRule", "witan"]["spec"]
+    assert set(re.findall(r'job=~?"(.*?)"', str(rules))) == {job} == {"witan/team/witan"}
+    (tmp_path / "rules.yml").write_text(json.dumps(rules))
+    count = (CHART.parent / "monitoring/alerts.yml").read_text().count("- alert:") + 1
+    assert f"{count} rules found" in run("promtool", "check", "rules", tmp_path / "rules.yml")

@@ -1,0 +1,171 @@
+"""The archive, the image and the wheel, each in a root that has nothing else, as a user without a name."""
+
+import json
+import re
+import shutil
+import ssl
+import zipfile
+
+import pytest
+
+import certificates
+import conda_forge
+import consul_server
+import harness
+import install
+import mixed_load
+import object_store
+import release_archive
+import release_files
+from commands import witan
+from library_package import run
+
+pytestmark = [pytest.mark.accept, pytest.mark.packaged]
+
+# Runs a program in a read-only root, in which only the test's folder can be written.
+ENTER = """#!/usr/bin/env -S unshare --mount /bin/sh -e
+chown -R 54321 {folder} 2> /dev/null || true
+mount --bind -o ro {root} {root}
+cd {root}
+mount -t proc none proc
+mount --rbind /dev dev
+mount -t tmpfs none tmp
+mkdir -p .{folder}
+mount --bind {folder} .{folder}
+exec /usr/sbin/chroot --userspec=54321:54321 . '{program}' "$@"
+"""
+PREFIX = "opt/with space"
+
+
+def old_glibc(root):
+    system = conda_forge.installed("sysroot_linux-64", "2.34") / "x86_64-conda-linux-gnu/sysroot"
+    shutil.copytree(system / "lib64", root / "lib64")
+    assert "version 2.34" in run("chroot", root, "/lib64/libc.so.6")
+    return root
+
+
+def entering(root, program, folder):
+    for name in ("proc", "dev", "tmp"):
+        (root / name).mkdir(exist_ok=True)
+    script = folder / "enter"
+    script.write_text(ENTER.format(root=root, program=program, folder=folder))
+    script.chmod(0o755)
+    return script
+
+
+@pytest.fixture(scope="module", params=["glibc 2.34", "Debian 13", "image"])
+def system(request, tmp_path_factory):
+    """A root, and the path of the program in it."""
+    root = tmp_path_factory.mktemp("system") / "root"
+    if request.param == "image":
+        return release_files.unpack_image("amd64", root), "/usr/bin/witan"
+    if request.param == "Debian 13":
+        run("cp", "--archive", release_files.debian_system("trixie", "trixie", "ca-certificates"), root)
+    else:
+        old_glibc(root)
+    release_files.unpack_archive("amd64", root / PREFIX)
+    (root / "witan").symlink_to(f"{PREFIX}/bin/witan")
+    return root, "/witan"
+
+
+@pytest.fixture
+def root(system, tmp_path, monkeypatch):
+    """Makes the program in this root the program under test."""
+    monkeypatch.setenv("WITAN_BIN", str(entering(*system, tmp_path)))
+    for name in ("SSL_CERT_FILE", "SSL_CERT_DIR"):
+        monkeypatch.delenv(name, raising=False)
+    return system[0]
+
+
+@pytest.fixture(scope="module")
+def store(tmp_path_factory):
+    started = object_store.Store(tmp_path_factory.mktemp("store"))
+    started.start()
+    yield started
+    started.kill()
+
+
+def test_three_members_serve_all_apis_through_a_restart(root, tmp_path):
+    with consul_server.cluster(3, tmp_path) as cluster, mixed_load.running(cluster.servers, consul=True):
+        cluster[0].kill()
+        cluster[0].start().wait_ready()
+
+
+def test_passwords_and_old_key_stores_work(root, tmp_path, make_cluster):
+    """They need libcrypt, and a module of OpenSSL."""
+    made, keys = certificates.Authority(tmp_path / "certs"), tmp_path / "old.p12"
+    certificates.openssl("pkcs12", "-export", "-legacy", "-in", made.cert("n1"), "-inkey", made.key("n1"),
+                         "-passout", "pass:", "-out", keys)
+    cluster = make_cluster(1, extra=("--cert-file", keys, "--key-file", keys))
+    for words in ("user add root:secret", "user grant-role root root", "auth enable", "--user root:secret put a b"):
+        done = harness.etcdctl(f"https://{cluster.endpoints}", *made.client_flags(), *words.split())
+        assert done.code == 0, done
+
+
+@pytest.mark.parametrize("place", ["etc/ssl/certs/ca-certificates.crt", "etc/pki/tls/certs/ca-bundle.crt",
+                                   "etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "etc/ssl/ca-bundle.pem"])
+def test_authorities_of_the_system_secure_clients_and_buckets(root, place, store, tmp_path, make_cluster, stack):
+    made = certificates.Authority(tmp_path / "certs")
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(made.cert("n1"), made.key("n1"))
+    bucket = stack.enter_context(object_store.relay(store, lambda *_: None, tls))
+    server = make_cluster(1, extra=made.server_flags(client_certificates=False))
+    options = {"endpoints": f"https://{server.endpoints}",
+               "env": object_store.variables(bucket, AWS_ENDPOINT_URL=f"https://{bucket}")}
+    backup = ("backup", f"s3://backups/{tmp_path.name}.db")
+    (root / "etc/ssl/certs/ca-certificates.crt").unlink(missing_ok=True)
+    assert "certificate" in witan(*backup, code=1, **options)
+    (root / place).parent.mkdir(parents=True, exist_ok=True)
+    (root / place).write_text((made.directory / "ca.pem").read_text())
+    stack.callback((root / place).unlink)
+    witan(*backup, **options)
+    assert store.call("GET", f"/backups/{tmp_path.name}.db", "-f", "-o", "/dev/null") is not None
+
+
+def test_checksums_and_the_sbom_cover_the_files(tmp_path):
+    folder = release_files.find("SHA256SUMS").parent
+    assert run("sha256sum", "--check", "SHA256SUMS", cwd=folder).count(": OK") == len(list(folder.iterdir())) - 1
+    documents = release_files.unpack_archive("amd64", tmp_path) / "share/doc/witan"
+    assert (documents / "sbom.cdx.json").read_text() == release_files.find("*-amd64.cdx.json").read_text()
+    names = {one["name"] for one in json.loads((documents / "sbom.cdx.json").read_text())["components"]}
+    assert {"libstdcxx", "libgcc", "libxcrypt", "node-react", "libcli11-dev"} <= names and "libc6" not in names
+    for library in (tmp_path / "lib/witan").glob("lib*"):
+        if not re.match(r"libstdc|libgcc|libcrypt\.", library.name):
+            assert run("dpkg-query", "--search", f"*-gnu/{library.name}").partition(":")[0] in names
+    assert [name for name in names if not list((documents / "licenses" / name).iterdir())] == []
+
+
+def test_image_is_small_and_has_no_other_program(tmp_path):
+    assert release_files.find("*-amd64.oci.tar").stat().st_size <= 25_000_000
+    root = release_files.unpack_image("amd64", tmp_path)
+    assert list(root.glob("**/*bin/*")) == [root / "usr/bin/witan"]
+    assert len(ssl.create_default_context(cafile=root / "etc/ssl/certs/ca-certificates.crt").get_ca_certs()) > 100
+    assert (root / "usr/share/zoneinfo/Europe/Berlin").exists()
+    assert (root / "var/lib/witan").stat().st_mode & 0o7777 == 0o1777
+
+
+def test_wheel_serves_on_old_glibc_and_asks_for_no_later_cpp_runtime(tmp_path, tmp_path_factory):
+    root, wheel = old_glibc(tmp_path_factory.mktemp("system") / "root"), release_files.find("*manylinux_2_34*.whl")
+    shutil.copytree(conda_forge.installed("python", "3.11"), root / "usr", symlinks=True)
+    shutil.copy(conda_forge.installed("libstdcxx", "16.2") / "lib/libstdc++.so.6", root / "lib64")
+    shutil.copy(root / "usr/lib/libgcc_s.so.1", root / "lib64")
+    shutil.copy(root / "usr/lib/libz.so.1", root / "lib64")
+    run(root / "usr/bin/python3", "-m", "pip", "install", "--no-index", wheel)
+    with zipfile.ZipFile(wheel) as files:
+        in_process = [name for name in files.namelist() if ".so" in name and not name.startswith("witan_command/")]
+    for name in in_process:
+        versions = run("readelf", "-V", root / "usr/lib/python3.11/site-packages" / name)
+        assert not re.search(r"GLIBCXX_3\.4\.3\d", versions), name
+    program = """import witan, witan.testing
+with witan.testing.Server() as server, witan.Client(server.endpoint) as client, client.session() as session:
+    with session.lock("/lock"):
+        client.put("/key", b"value")
+    print(client.get("/key").value)"""
+    assert run(entering(root, "/usr/bin/python3", tmp_path), "-c", program, env={}) == "b'value'\n"
+
+
+def test_missing_tool_is_named_and_the_other_packages_are_made(tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(release_archive, "PROGRAMS", ("absent-tool",))
+    install.write_packages(tmp_path, "1", ["amd64"])
+    assert "need absent-tool" in capsys.readouterr().out
+    assert sorted(file.suffix for file in tmp_path.iterdir()) == ["", ".deb", ".deb", ".deb", ".whl"]

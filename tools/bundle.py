@@ -1,0 +1,85 @@
+"""Copies the program with all its libraries except glibc, so that it runs from any folder on glibc 2.34 or later."""
+
+import os
+import re
+import shutil
+from pathlib import Path
+
+import components
+import portable_build
+import python_package
+from project import ROOT, Failed, output_of, say
+
+OLDEST_GLIBC = (2, 34)
+# Debian's builds of these three need a later glibc.
+CONDA_PACKAGES = ("libstdcxx=16.2", "libgcc=16.2", "libxcrypt=4.4")
+CONDA_PLATFORMS = {"amd64": "linux-64", "arm64": "linux-aarch64"}
+# The program loads these when it needs them, so no file names them as a dependency.
+LOADED_LATER = ("libcurl.so.4", "ossl-modules/legacy.so")
+HEADER_LIBRARIES = ("libboost1.81-dev", "libcli11-dev", "libspdlog-dev")
+CONSOLE_LIBRARIES = ("node-chart.js", "node-diff", "node-react", "node-react-dom", "node-scheduler")
+
+
+def patchelf(*words: str | Path) -> str:
+    return output_of(python_package.tools() / "patchelf", *words)
+
+
+def conda_runtime(architecture: str) -> Path:
+    prefix = portable_build.folder_of(architecture, "runtime")
+    complete = prefix / " ".join(CONDA_PACKAGES)
+    if not complete.exists():
+        say(f"installing the C++ runtime for {architecture} in {prefix}")
+        shutil.rmtree(prefix, ignore_errors=True)
+        output_of("micromamba", "create", "--yes", "--quiet", "--root-prefix", ROOT / "build/micromamba", "--prefix",
+                  prefix, "--platform", CONDA_PLATFORMS[architecture], "--override-channels", "--channel",
+                  "conda-forge", *CONDA_PACKAGES)
+        complete.touch()
+    return prefix
+
+
+def require_old_glibc(file: Path) -> None:
+    """Versions without a number, such as GLIBC_ABI_DT_RELR, are all later than the oldest glibc."""
+    needs = output_of("readelf", "--version-info", file).partition("Version needs")[2]
+    for version in re.findall(r"Name: GLIBC_(\S+)", needs):
+        if not version[0].isdigit() or tuple(map(int, version.split("."))) > OLDEST_GLIBC:
+            raise Failed(f"{file.name} needs GLIBC_{version}, so the archive would not run on glibc 2.34; "
+                         "take that library from conda-forge (tools/bundle.py)")
+
+
+class Bundle:
+    """After copy(), `used` has the packages whose code was copied, and `glibc` the needed files of the system."""
+
+    def __init__(self, architecture: str) -> None:
+        self.architecture = architecture
+        self.system = portable_build.folder_of(architecture, "system").resolve()
+        runtime, triplet = conda_runtime(architecture).resolve(), f"{portable_build.MACHINES[architecture]}-linux-gnu"
+        self.search_path = (runtime / "lib", self.system / "usr/lib" / triplet, self.system / "lib" / triplet)
+        known = components.of_conda_prefix(runtime) + components.of_debian_root(self.system)
+        self.packages = {one.name: one for one in known}
+        self.used = {self.packages[name] for name in HEADER_LIBRARIES}
+        self.used.update(map(components.of_this_machine, CONSOLE_LIBRARIES))
+        self.glibc: set[Path] = set()
+
+    def copy(self, built: Path, program: Path, libraries: Path) -> None:
+        """Copies the program `built` to `program`, and its libraries into the folder `libraries`."""
+        shutil.copy(built, program)  # with the names of its functions, for profiles and crashes
+        patchelf("--replace-needed", "libcrypt.so.1", "libcrypt.so.2", program)  # conda-forge's name
+        wanted = [*self._link(program, libraries), *LOADED_LATER]
+        while wanted:
+            name = wanted.pop()
+            source = next(folder / name for folder in self.search_path if (folder / name).exists())
+            owner = next(one for one in self.packages.values() if source.resolve() in one.files)
+            if owner.name == "libc6":
+                self.glibc.add(source)
+            elif not (libraries / name).exists():
+                self.used.add(owner)
+                (libraries / name).parent.mkdir(parents=True, exist_ok=True)
+                output_of("llvm-strip-19", "--strip-unneeded", source, "-o", libraries / name)
+                wanted += self._link(libraries / name, libraries)
+
+    @staticmethod
+    def _link(file: Path, libraries: Path) -> list[str]:
+        """Returns the libraries that the file needs. Each file gets a search path, because none is inherited."""
+        require_old_glibc(file)
+        patchelf("--set-rpath", f"$ORIGIN/{os.path.relpath(libraries, file.parent)}", file)
+        return patchelf("--print-needed", file).split()

@@ -1,0 +1,72 @@
+"""Builds the programs of the release archive, in build/portable/ARCHITECTURE."""
+
+import hashlib
+import re
+import shutil
+import tempfile
+from pathlib import Path
+
+import debian_root
+import project
+from project import ROOT, output_of, say
+
+MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}
+# Besides the libraries of `./dev run`: the runtime, the libraries of the unit tests, and the data of the image.
+FURTHER_PACKAGES = ("libstdc++-12-dev", "libgmock-dev", "libbenchmark-dev", "ca-certificates", "tzdata")
+TRAINING = ROOT / "bench" / "_training.py"
+FLAGS = "-fno-plt"  # saves a jump in each call of a library
+
+
+def folder_of(architecture: str, part: str) -> Path:
+    return ROOT / "build" / "portable" / architecture / part
+
+
+def update_system(architecture: str) -> None:
+    """Gets the newest libraries, so that each archive has Debian's latest corrections."""
+    group = (ROOT / "cmake/packages.txt").read_text().partition("\n[run]\n")[2].partition("\n\n")[0]
+    libraries = re.findall(r"^([\w.+-]+-dev)\b", group, re.MULTILINE)
+    if debian_root.unpack(folder_of(architecture, "system"), [*libraries, *FURTHER_PACKAGES], architecture):
+        # A new header may be older than the objects, so ninja would not notice it.
+        for part in ("training", "final"):
+            shutil.rmtree(folder_of(architecture, part), ignore_errors=True)
+
+
+def compile_in(architecture: str, part: str, flags: str, *targets: str) -> Path:
+    folder = folder_of(architecture, part)
+    output_of("cmake", "-G", "Ninja", "-B", folder, "--toolchain", ROOT / "cmake/portable.cmake",
+              f"-DCMAKE_SYSROOT={folder_of(architecture, 'system')}", f"-DWITAN_MACHINE={MACHINES[architecture]}",
+              f"-DCMAKE_CXX_FLAGS={FLAGS} {flags}")
+    project.build(f"portable/{architecture}/{part}", *targets, tests=False)
+    return folder
+
+
+def digest_of_trained_code() -> str:
+    """Leaves out the tests and the command line, which the training does not run."""
+    files = [file for file in sorted((ROOT / "src").rglob("*")) if file.suffix in (".cc", ".h", ".proto")
+             and not file.stem.endswith("_test") and not file.is_relative_to(ROOT / "src/program/cli")]
+    return hashlib.sha256(b"".join(file.read_bytes() for file in (TRAINING, *files))).hexdigest()[:16]
+
+
+def trained_profile() -> Path:
+    """Counts the branches that a cluster takes under the load of bench/_training.py."""
+    # The name is part of the compiler's flags. So a new profile rebuilds everything, and an unchanged one nothing.
+    profile = folder_of("amd64", "training") / f"{digest_of_trained_code()}.profdata"
+    if profile.exists():
+        return profile
+    folder = compile_in("amd64", "training", "-fprofile-generate -fprofile-update=atomic", "witan")
+    say("training the optimiser with a cluster on loopback")
+    with tempfile.TemporaryDirectory(dir=folder) as counts:
+        variables = (f"WITAN_BIN={folder / 'witan'}", f"LLVM_PROFILE_FILE={counts}/%p.profraw")
+        output_of("env", *variables, "/usr/bin/python3", "-B", TRAINING)
+        # --sparse leaves out the functions that never ran. The compiler would make these small and slow.
+        output_of("llvm-profdata-19", "merge", "--sparse", "-o", f"{counts}/all", *Path(counts).glob("*.profraw"))
+        for outdated in folder.glob("*.profdata"):
+            outdated.unlink()
+        return Path(counts, "all").rename(profile)
+
+
+def build(architecture: str, *targets: str) -> Path:
+    """Returns the folder of the build. Only amd64 gets a profile, because the training needs the real processor."""
+    update_system(architecture)
+    flags = f"-flto=thin -fprofile-use={trained_profile()}" if architecture == "amd64" else ""
+    return compile_in(architecture, "final", flags, *targets)
