@@ -66,7 +66,9 @@ def run_access_tests(name: str | None, tally: suites.Tally) -> None:
 def run_delivery_tests(part: str, name: str | None, tally: suites.Tally) -> None:
     tests, architectures = DELIVERY[part]
     folder = ROOT / "build" / "tested-packages"  # build/packages may hold a release
-    install.write_packages(folder, "1+test", architectures, wheel=part == "release")
+    lack = install.write_packages(folder, "1+test", architectures, wheel=part == "release")
+    if lack:
+        raise Failed(lack)
     suites.run_pytest("tests", tally, name=f"{tests} and ({name})" if name else tests, marked="packaged",
                       variables={"WITAN_PACKAGES": str(folder)})
 

@@ -63,22 +63,29 @@ class Bundle:
     def copy(self, built: Path, program: Path, libraries: Path) -> None:
         """Copies the program `built` to `program`, and its libraries into the folder `libraries`."""
         shutil.copy(built, program)  # with the names of its functions, for profiles and crashes
-        patchelf("--replace-needed", "libcrypt.so.1", "libcrypt.so.2", program)  # conda-forge's name
-        wanted = [*self._link(program, libraries), *LOADED_LATER]
+        # conda-forge's libcrypt.so.2 is the same library without its obsolete functions, which Witan does not call.
+        patchelf("--replace-needed", "libcrypt.so.1", "libcrypt.so.2", program)
+        wanted = [*self._make_portable(program, libraries), *LOADED_LATER]
         while wanted:
             name = wanted.pop()
-            source = next(folder / name for folder in self.search_path if (folder / name).exists())
-            owner = next(one for one in self.packages.values() if source.resolve() in one.files)
+            source, owner = self._find(name)
             if owner.name == "libc6":
                 self.glibc.add(source)
             elif not (libraries / name).exists():
                 self.used.add(owner)
                 (libraries / name).parent.mkdir(parents=True, exist_ok=True)
                 output_of("llvm-strip-19", "--strip-unneeded", source, "-o", libraries / name)
-                wanted += self._link(libraries / name, libraries)
+                wanted += self._make_portable(libraries / name, libraries)
+
+    def _find(self, name: str) -> tuple[Path, components.Component]:
+        for file in (folder / name for folder in self.search_path):
+            target = file.resolve()
+            if owner := next((one for one in self.packages.values() if target in one.files), None):
+                return file, owner
+        raise Failed(f"no package in {self.system} has {name}; add its package to cmake/packages.txt")
 
     @staticmethod
-    def _link(file: Path, libraries: Path) -> list[str]:
+    def _make_portable(file: Path, libraries: Path) -> list[str]:
         """Returns the libraries that the file needs. Each file gets a search path, because none is inherited."""
         require_old_glibc(file)
         patchelf("--set-rpath", f"$ORIGIN/{os.path.relpath(libraries, file.parent)}", file)

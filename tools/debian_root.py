@@ -20,7 +20,7 @@ def download(packages: Iterable[str], architecture: str) -> list[Path]:
     settings = {"Dir::State": state, "Dir::State::status": "/dev/null", "Dir::Cache": state,
                 "APT::Architecture": architecture, "APT::Architectures": architecture}
     apt = ["apt-get", "-qq", *(f"-o{name}={value}" for name, value in settings.items())]
-    output_of(*apt, "update")
+    output_of(*apt, "update", "--error-on=any")
     install = [*apt, "install", "--no-install-recommends", "--download-only", *packages]
     output_of(*install)
     # apt names only the files that it still lacks, so this call looks for them in a folder without packages.

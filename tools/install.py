@@ -63,14 +63,12 @@ def write_portable_files(architecture: str, version: str, folder: Path, *, has_w
     release_archive.write_archive(bundle, built / "witan", version, folder)
     if shutil.which("umoci"):
         release_archive.write_image(bundle, built / "witan", version, folder)
-    else:
-        say("no image was made, because it needs umoci")
     if has_wheel:
         release_wheel.write(bundle, built, version, folder)
 
 
-def write_packages(folder: Path, version: str, architectures: Sequence[str], *, wheel: bool = True) -> None:
-    """Replaces `folder`. Without the tools of the archive, it gets only the Debian packages and a wheel."""
+def write_packages(folder: Path, version: str, architectures: Sequence[str], *, wheel: bool = True) -> str:
+    """Replaces `folder`. Returns a text about the files that were left out for a missing tool, if there are any."""
     project.build("release", "witan_installable", tests=False)
     write_debian_packages(version, folder)
     missing = release_archive.missing_tools() if architectures else []
@@ -83,7 +81,8 @@ def write_packages(folder: Path, version: str, architectures: Sequence[str], *, 
     for name in names:
         say(f"built {folder / name}")
     if missing:
-        say(f"no archive and no image were made, because they need {', '.join(missing)}")
+        return f"no archive and no image were made, because they need {', '.join(missing)}"
+    return "no image was made, because it needs umoci" if architectures and not shutil.which("umoci") else ""
 
 
 def package(options: argparse.Namespace) -> None:
@@ -91,7 +90,11 @@ def package(options: argparse.Namespace) -> None:
     if not re.fullmatch(r"[0-9][A-Za-z0-9.+~]*", version):
         raise Failed(f"{version} is no version: begin with a digit, and use only letters, digits and . + ~")
     architectures = [] if options.no_archive or options.debian_only else sorted(set(options.arch or ["amd64"]))
-    write_packages(ROOT / "build" / "packages", version, architectures, wheel=not options.debian_only)
+    lack = write_packages(ROOT / "build" / "packages", version, architectures, wheel=not options.debian_only)
+    if lack and options.arch:
+        raise Failed(lack)
+    if lack:
+        say(lack)
 
 
 def add_package_arguments(parser: argparse.ArgumentParser) -> None:

@@ -86,6 +86,7 @@ def add_system_files(bundle: Bundle, root: Path) -> set[components.Component]:
         (root / name).mkdir(parents=True)
     authorities = sorted(bundle.system.glob("usr/share/ca-certificates/mozilla/*.crt"))
     (root / "etc/ssl/certs/ca-certificates.crt").write_text("\n".join(file.read_text() for file in authorities))
+    (root / "etc/passwd").write_text("witan:x:10001:10001::/var/lib/witan:\n")  # else containerd takes the group 0
     (root / "etc/nsswitch.conf").write_text("hosts: files dns\n")
     shutil.copytree(bundle.system / "usr/share/zoneinfo", root / "usr/share/zoneinfo", symlinks=True,
                     ignore=shutil.ignore_patterns("posix", "right"))

@@ -5,6 +5,9 @@ image: ""
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
+# Replaces the name of the release in the names of all objects, as a subchart needs.
+fullnameOverride: ""
+
 # The Secret with the file of `witan init` as its key cluster.secret, and optionally with a key dns-token.
 # Default: the name of the release.
 existingSecret: ""
@@ -81,5 +84,5 @@ tolerations: []
 podLabels: {}
 podAnnotations: {}
 extraEnv: []
-extraVolumes: []
+extraVolumes: []  # all pods mount them, so a claim needs ReadWriteMany
 extraVolumeMounts: []

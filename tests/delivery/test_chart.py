@@ -77,6 +77,16 @@ def test_size_and_archiver_restart_no_member_and_no_value_changes_the_selector()
     assert other["template"]["metadata"]["labels"] == plain["selector"]["matchLabels"]
 
 
+def test_other_name_replaces_that_of_the_release_everywhere():
+    renamed = helm("template", "parent", CHART, values=EVERYTHING | {"fullnameOverride": "witan"})
+    assert renamed == helm("template", "witan", CHART, values=EVERYTHING)
+
+
+def test_each_list_and_map_can_be_removed():
+    defaults = yaml.safe_load((CHART / "values.yaml").read_text())
+    assert rendered({name: None for name, value in defaults.items() if value in ([], {})}) == rendered({})
+
+
 def test_platform_can_choose_user_and_group():
     assert not re.search(r"runAsUser|runAsGroup|fsGroup\b", str(members_of({"podSecurityContext": {"fsGroup": None}})))
 
@@ -86,6 +96,9 @@ def test_platform_can_choose_user_and_group():
     ({"replica": 5}, "'replica' not allowed"),
     ({"members": 5, "replicas": 3}, "lower only `members` first"),
     ({"recover": "witan-0"}, "/recover"),
+    ({"recover": "release-name-3:ab"}, "must name the pod of a member"),
+    ({"restore": {"from": "s3://a"}, "mayFound": False}, "needs mayFound=true"),
+    ({"settings": {"spare": True}}, "no spares"),
     ({"settings": {"data-dir": "/tmp"}}, "sets data-dir itself"),
     ({"archive": {"to": "/tmp/backups"}}, "would end with its pod"),
     ({"restore": {"to": 5}}, "need restore.from"),

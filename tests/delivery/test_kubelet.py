@@ -137,8 +137,8 @@ def test_leaving_pod_can_be_evicted_only_after_it_has_lost_its_vote(witan):
     witan.upgrade("members=4,replicas=4")
     witan.settles(4)
     # The members do not get the new list yet, as when a kubelet is late.
-    witan.run("helm template witan deploy/chart -f values.yaml --set members=3,replicas=4 -s templates/members.yaml"
-              " | sed '0,/^apiVersion: policy/{/^apiVersion: policy/!d}'"
+    witan.run("helm template witan deploy/chart -f values.yaml --set members=3,replicas=4"
+              " -s templates/members_and_budgets.yaml | sed '0,/^apiVersion: policy/{/^apiVersion: policy/!d}'"
               " | kubectl apply --server-side --field-manager=helm -f -")
     witan.retry("kubectl get pdb witan-leaving -o jsonpath={.status.currentHealthy}", "1")
     assert not witan.evicts("witan-3")

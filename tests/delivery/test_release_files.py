@@ -164,8 +164,7 @@ with witan.testing.Server() as server, witan.Client(server.endpoint) as client, 
     assert run(entering(root, "/usr/bin/python3", tmp_path), "-c", program, env={}) == "b'value'\n"
 
 
-def test_missing_tool_is_named_and_the_other_packages_are_made(tmp_path, monkeypatch, capsys):
+def test_missing_tool_is_named_and_the_other_packages_are_made(tmp_path, monkeypatch):
     monkeypatch.setattr(release_archive, "PROGRAMS", ("absent-tool",))
-    install.write_packages(tmp_path, "1", ["amd64"])
-    assert "need absent-tool" in capsys.readouterr().out
+    assert "need absent-tool" in install.write_packages(tmp_path, "1", ["amd64"])
     assert sorted(file.suffix for file in tmp_path.iterdir()) == ["", ".deb", ".deb", ".deb", ".whl"]

@@ -1,7 +1,11 @@
+{{- define "witan.name" -}}
+{{ .Values.fullnameOverride | default .Release.Name }}
+{{- end }}
+
 {{/* Selectors and claims cannot be changed later, so no label has a version. */}}
 {{- define "witan.labels" -}}
 app.kubernetes.io/name: witan
-app.kubernetes.io/instance: {{ .Release.Name | quote }}
+app.kubernetes.io/instance: {{ include "witan.name" . | quote }}
 {{- end }}
 
 {{- define "witan.memberLabels" -}}
@@ -16,22 +20,23 @@ app.kubernetes.io/component: archiver
 
 {{/* The metadata of an object. The argument is a list of the root context and the end of the object's name. */}}
 {{- define "witan.metadata" -}}
-name: {{ print (first .).Release.Name (last .) | quote }}
+name: {{ print (include "witan.name" (first .)) (last .) | quote }}
 namespace: {{ (first .).Release.Namespace | quote }}
 labels:
   {{- include "witan.labels" (first .) | nindent 2 }}
 {{- end }}
 
 {{- define "witan.secret" -}}
-{{ .Values.existingSecret | default .Release.Name | quote }}
+{{ .Values.existingSecret | default (include "witan.name" $) | quote }}
 {{- end }}
 
 {{/* Each name by which a client may reach a member: both Services and the pod, in all their lengths. */}}
 {{- define "witan.certHosts" -}}
-{{- $hosts := .Values.certHosts }}
-{{- $namespace := .Release.Namespace }}
-{{- range $name := list .Release.Name (print .Release.Name "-members") (print "$(POD_NAME)." .Release.Name "-members") }}
-  {{- range list "" (print "." $namespace) (print "." $namespace ".svc") (print "." $namespace ".svc." $.Values.clusterDomain) }}
+{{- $hosts := .Values.certHosts | default list }}
+{{- $service := include "witan.name" . }}
+{{- $namespace := print "." .Release.Namespace }}
+{{- range $name := list $service (print $service "-members") (print "$(POD_NAME)." $service "-members") }}
+  {{- range list "" $namespace (print $namespace ".svc") (print $namespace ".svc." $.Values.clusterDomain) }}
     {{- $hosts = append $hosts (print $name .) }}
   {{- end }}
 {{- end }}

@@ -1,11 +1,4 @@
 {{- if .Values.archive.to }}
-{{- $lasts := hasPrefix "s3://" .Values.archive.to }}
-{{- range .Values.extraVolumeMounts }}
-  {{- $lasts = or $lasts (hasPrefix (print (clean .mountPath) "/") (print (clean $.Values.archive.to) "/")) }}
-{{- end }}
-{{- if not $lasts }}
-  {{- fail "archive.to would end with its pod: name s3://BUCKET/PREFIX, or a folder of extraVolumeMounts" }}
-{{- end }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -18,8 +11,8 @@ spec:
       {{- include "witan.archiverLabels" . | nindent 6 }}
   template:
     metadata:
-      labels: {{ merge (include "witan.archiverLabels" . | fromYaml) .Values.podLabels | toJson }}
-      annotations: {{ merge (dict "kubectl.kubernetes.io/default-container" "witan") .Values.podAnnotations | toJson }}
+      labels: {{ merge (include "witan.archiverLabels" . | fromYaml) (.Values.podLabels | default dict) | toJson }}
+      annotations: {{ merge (dict "kubectl.kubernetes.io/default-container" "witan") (.Values.podAnnotations | default dict) | toJson }}
     spec:
       {{- include "witan.pod" (list . .Values.archive.resources) | nindent 6 }}
       containers:

@@ -1,5 +1,5 @@
 {{- /* The alerts and the dashboard take each job whose name begins with "witan" for one cluster. */ -}}
-{{- $job := printf "witan/%s/%s" .Release.Namespace .Release.Name }}
+{{- $job := printf "witan/%s/%s" .Release.Namespace (include "witan.name" $) }}
 {{- $metadata := merge (include "witan.metadata" (list . "") | fromYaml) (dict "labels" .Values.monitoring.labels) }}
 {{- if .Values.monitoring.podMonitor }}
 ---

@@ -17,15 +17,12 @@
   {{- if hasKey $flags $name }}{{ fail (printf "the chart sets %s itself: remove it from `settings`" $name) }}{{ end }}
   {{- $_ := set $flags $name $value }}
 {{- end }}
-{{- if and (or .Values.restore.to .Values.restore.history) (not .Values.restore.from) }}
-  {{- fail "restore.to and restore.history need restore.from" }}
-{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   {{- include "witan.metadata" (list . "") | nindent 2 }}
 spec:
-  serviceName: {{ .Release.Name }}-members
+  serviceName: {{ include "witan.name" . }}-members
   replicas: {{ .Values.replicas }}
   podManagementPolicy: Parallel  # one member alone never becomes ready
   updateStrategy:
@@ -39,8 +36,8 @@ spec:
   # Nothing in the template depends on the number of members, so that growing and shrinking restart no pod.
   template:
     metadata:
-      labels: {{ merge (include "witan.memberLabels" . | fromYaml) .Values.podLabels | toJson }}
-      annotations: {{ merge (dict "kubectl.kubernetes.io/default-container" "witan") .Values.podAnnotations | toJson }}
+      labels: {{ merge (include "witan.memberLabels" . | fromYaml) (.Values.podLabels | default dict) | toJson }}
+      annotations: {{ merge (dict "kubectl.kubernetes.io/default-container" "witan") (.Values.podAnnotations | default dict) | toJson }}
     spec:
       {{- include "witan.pod" (list . .Values.resources) | nindent 6 }}
       {{- $members := dict "matchLabels" (include "witan.memberLabels" . | fromYaml) }}
@@ -102,7 +99,7 @@ spec:
             {{- end }}
             {{- include "witan.mounts" . | nindent 12 }}
       volumes:
-        - {name: members, configMap: {name: {{ .Release.Name }}-members}}
+        - {name: members, configMap: {name: {{ include "witan.name" . }}-members}}
         {{- if $needsKey }}{{ include "witan.keyVolume" . | nindent 8 }}{{ end }}
         {{- include "witan.volumes" . | nindent 8 }}
   volumeClaimTemplates:

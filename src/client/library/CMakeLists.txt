@@ -40,7 +40,7 @@ if(NOT WITAN_SANITIZE)
   if(WITAN_PORTABLE)
     target_sources(witan_shared PRIVATE old_runtime.cc)
     target_link_options(witan_shared PRIVATE -Wl,--wrap=_ZNSt18condition_variable4waitERSt11unique_lockISt5mutexE)
-    set_source_files_properties(old_runtime.cc PROPERTIES COMPILE_OPTIONS -fno-lto)
+    set_source_files_properties(old_runtime.cc PROPERTIES COMPILE_OPTIONS -fno-lto) # keeps its .symver with its call
   endif()
   target_compile_features(witan_shared INTERFACE cxx_std_20)
   target_include_directories(witan_shared SYSTEM INTERFACE "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>")

@@ -7,11 +7,8 @@ The budgets name absolute numbers, so that `kubectl scale` cannot make them forg
 */ -}}
 {{- $members := int .Values.members }}
 {{- $replicas := int .Values.replicas }}
-{{- if and $replicas (lt $replicas $members) }}
-  {{- fail (printf "%d members need at least as many replicas. To shrink, lower only `members` first, and lower `replicas` when `witan member list` lacks the others" $members) }}
-{{- end }}
 {{- $names := list }}
-{{- range until $members }}{{ $names = append $names (printf "%s-%d" $.Release.Name .) }}{{ end }}
+{{- range until $members }}{{ $names = append $names (printf "%s-%d" (include "witan.name" $) .) }}{{ end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
