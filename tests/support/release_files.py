@@ -46,7 +46,13 @@ def debian_system(name, release, *packages):
         shutil.rmtree(root, ignore_errors=True)
         root.mkdir(parents=True)
         # debootstrap's mounts end with its namespace, also after a failure.
-        run("unshare", "--mount", "debootstrap", "--variant=minbase", f"--include={wanted}", release, root,
-            timeout=1500)
+        run("unshare", "--mount", "debootstrap", "--variant=minbase", release, root, timeout=1500)
+        (root / "usr/sbin/policy-rc.d").write_text("#!/bin/sh\nexit 101\n")  # forbids the start of services
+        (root / "usr/sbin/policy-rc.d").chmod(0o755)
+        shutil.copy("/etc/hosts", root / "etc")
+        run("chroot", root, "apt-get", "install", "-qq", "--no-install-recommends", *packages, timeout=1500,
+            env={"PATH": "/usr/sbin:/usr/bin", "DEBIAN_FRONTEND": "noninteractive"})
+        (root / "usr/sbin/policy-rc.d").unlink()
+        (root / "etc/hosts").write_text("127.0.0.1 localhost\n")
         complete.write_text(wanted)
     return root
