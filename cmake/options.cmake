@@ -23,6 +23,7 @@ set(WITAN_TEST_FLAGS -O0) # the optimiser would take longer than the tests run
 set(WITAN_COLD_FLAGS $<IF:$<CONFIG:Release>,-O1,-O0>) # for WITAN_COLD_MODULES
 if(WITAN_PORTABLE)
   set(WITAN_COLD_FLAGS -O2) # a release is built once, and runs often
+  add_link_options(-Wl,--thinlto-cache-dir=lto-cache) # else each commit would cost minutes of linking
 endif()
 set(CMAKE_C_FLAGS_RELEASE "${CMAKE_CXX_FLAGS_RELEASE}")
 
