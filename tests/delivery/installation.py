@@ -33,7 +33,8 @@ class Installation:
         return self.run(f"set -e; {settings}{commands_below(heading)}")
 
     def upgrade(self, values):
-        self.run(f"helm upgrade witan deploy/chart --reuse-values --set {values}")
+        """Also takes back a field that kubectl has changed."""
+        self.run(f"helm upgrade witan deploy/chart --force-conflicts --reuse-values --set {values}")
 
     def start_writers(self):
         self.run("touch " + " ".join(f"{api}.written" for api in APIS))

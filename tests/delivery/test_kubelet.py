@@ -123,7 +123,7 @@ def test_three_to_five_to_three_and_up_again_on_old_volumes(witan):
             witan.follow("Grow and shrink")
         else:
             # Three pods of five voters are a bare quorum.
-            witan.run("kubectl scale statefulset/witan --replicas=3 --field-manager=helm")
+            witan.run("kubectl scale statefulset/witan --replicas=3")
             witan.wait(lambda: len(witan.pods()) == 3, "five pods run")
             assert not witan.evicts("witan-0")
             witan.upgrade("members=3,replicas=3")

@@ -146,7 +146,8 @@ def test_image_is_small_and_has_no_other_program(tmp_path):
 
 def test_wheel_serves_on_old_glibc_and_asks_for_no_later_cpp_runtime(tmp_path, tmp_path_factory):
     root, wheel = old_glibc(tmp_path_factory.mktemp("system") / "root"), release_files.find("*manylinux_2_34*.whl")
-    shutil.copytree(conda_forge.installed("python", "3.11"), root / "usr", symlinks=True)
+    python = conda_forge.installed("python", "3.11", conda_forge.BUILD / "systems")  # build/python is the wheel's
+    shutil.copytree(python, root / "usr", symlinks=True)
     shutil.copy(conda_forge.installed("libstdcxx", "16.2") / "lib/libstdc++.so.6", root / "lib64")
     shutil.copy(root / "usr/lib/libgcc_s.so.1", root / "lib64")
     shutil.copy(root / "usr/lib/libz.so.1", root / "lib64")
