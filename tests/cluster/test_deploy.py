@@ -103,8 +103,13 @@ class StatefulSet:
         folders = {"data": f"/run/{name}", "tls": "/run/secret"}
         mounts = {mount["mountPath"]: folders[mount["name"]] for mount in self.container["volumeMounts"]}
         self.image.run(name, host, command, environment, mounts)
+        # The name exists only some time after the start. Until then, the members refuse a pod that wants to join.
+        if environment["ETCD_INITIAL_CLUSTER_STATE"] == "existing":
+            eventually(lambda: f"not valid for 10.0.0.{host}:" in self.shell("cat /run/witan-*.log"), 60)
+        else:
+            self.probe("startupProbe", host)
+        self.image.publish(name, host)
         self.probe("startupProbe", host)
-        self.image.publish(name, host)  # the name exists only some time after the start
 
     def probe(self, kind, host):
         request = self.container[kind]["httpGet"]
