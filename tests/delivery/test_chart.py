@@ -115,3 +115,12 @@ def test_alerts_are_valid_and_watch_the_job_of_this_release(tmp_path):
     (tmp_path / "rules.yml").write_text(json.dumps(rules))
     count = (CHART.parent / "monitoring/alerts.yml").read_text().count("- alert:") + 1
     assert f"{count} rules found" in run("promtool", "check", "rules", tmp_path / "rules.yml")
+
+
+def test_budgets_spare_all_but_one_staying_pod_and_every_leaving_voter():
+    objects = rendered({"members": 3, "replicas": 7})
+    for name, operator, available in (("witan", "In", 2), ("witan-leaving", "NotIn", 4)):
+        budget = objects["PodDisruptionBudget", name]["spec"]
+        (pods,) = budget["selector"]["matchExpressions"]
+        assert (budget["minAvailable"], pods["operator"]) == (available, operator)
+        assert pods["values"] == ["witan-0", "witan-1", "witan-2"]
