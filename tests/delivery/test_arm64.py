@@ -1,11 +1,14 @@
-"""The files for arm64 under qemu-user. `char` is unsigned there. The emulation has the memory order of this machine."""
+"""The files for arm64 under qemu. `char` is unsigned there. The emulation has the memory order of this machine."""
 
 import random
+import shutil
 
 import pytest
 
 import client
 import consul_server
+import debian_root
+import guest
 import harness
 import mixed_load
 import portable_build
@@ -20,15 +23,49 @@ pytestmark = [pytest.mark.accept, pytest.mark.packaged]
 MODULES = sorted(str(file.parent.relative_to(harness.REPOSITORY / "src")) for group in ("foundation", "core")
                  for file in (harness.REPOSITORY / "src" / group).rglob("CMakeLists.txt")
                  if "witan_module(" in file.read_text() and " TESTS " in file.read_text())
+# qemu-user cuts off the answer to TCP_INFO, refuses PR_SET_CHILD_SUBREAPER, and cannot execute the test's own program.
+NEED_A_KERNEL = "NetworkTest.WritesOfOneTurnAreSentInOneSegment:ProcessTree.*:Descendants.*:Job.*"
+FIRST_PROGRAM = """#!/bin/busybox sh
+export PATH=/bin:/usr/bin
+busybox mkdir -p /proc /sys /tmp
+busybox mount -t proc none /proc
+busybox mount -t sysfs none /sys
+busybox mount -t devtmpfs none /dev
+busybox ip link set lo up
+echo 127.0.0.1 localhost > /etc/hosts
+/unit_tests --gtest_color=no
+echo "the tests ended with $?"
+busybox poweroff -f
+"""
+
+
+def built_tests(module):
+    target = module.replace("/", "_") + "_test"
+    project.build("portable/arm64/final", target)
+    return portable_build.folder_of("arm64", "final") / "src" / module / target
 
 
 @pytest.mark.parametrize("module", MODULES)
 def test_unit_tests_pass(module):
-    target = module.replace("/", "_") + "_test"
-    project.build("portable/arm64/final", target)
-    folder = portable_build.folder_of("arm64", "final") / "src" / module
-    system = portable_build.folder_of("arm64", "system")
-    assert "[  PASSED  ]" in run("qemu-aarch64", "-L", system, target, "--gtest_brief=1", cwd=folder, timeout=1500)
+    program, system = built_tests(module), portable_build.folder_of("arm64", "system")
+    assert "[  PASSED  ]" in run("qemu-aarch64", "-L", system, program, "--gtest_brief=1",
+                                 f"--gtest_filter=-{NEED_A_KERNEL}", cwd=program.parent, timeout=1500)
+
+
+def test_all_unit_tests_of_the_system_calls_pass_on_an_arm64_kernel(tmp_path):
+    kernel, tools, root = guest.SYSTEMS / "arm64-kernel", guest.SYSTEMS / "arm64-tools", tmp_path / "root"
+    debian_root.unpack(kernel, ["linux-image-cloud-arm64"], "arm64")
+    debian_root.unpack(tools, ["bash", "busybox-static", "coreutils", "dash", "grep", "util-linux", "libabsl20220623",
+                               "libfmt9", "libisal2", "libssl3"], "arm64")
+    run("cp", "--archive", tools, root)
+    shutil.copy(built_tests("foundation/os"), root / "unit_tests")
+    (root / "init").write_text(FIRST_PROGRAM)
+    (root / "init").chmod(0o755)
+    run("sh", "-c", "find . | qemu-aarch64 bin/busybox cpio -o -H newc > ../files.cpio", cwd=root)
+    machine = "-machine virt -cpu cortex-a72 -icount shift=0 -m 2G -nodefaults -display none -serial stdio -no-reboot"
+    console = run("qemu-system-aarch64", *machine.split(), "-kernel", *kernel.glob("boot/vmlinuz-*"), "-initrd",
+                  tmp_path / "files.cpio", "-append", "quiet panic=1 norandmaps cryptomgr.notests", timeout=1500)
+    assert "the tests ended with 0" in console, console
 
 
 class Member(consul_server.ConsulServer):
