@@ -9,6 +9,7 @@ import components
 import portable_build
 import python_package
 from project import ROOT, Failed, output_of, say
+from wheel_licenses import CONSOLE_LIBRARIES
 
 OLDEST_GLIBC = (2, 34)
 # Debian's builds of these three need a later glibc.
@@ -17,7 +18,6 @@ CONDA_PLATFORMS = {"amd64": "linux-64", "arm64": "linux-aarch64"}
 # The program loads these when it needs them, so no file names them as a dependency.
 LOADED_LATER = ("libcurl.so.4", "ossl-modules/legacy.so")
 HEADER_LIBRARIES = ("libboost1.81-dev", "libcli11-dev", "libspdlog-dev")
-CONSOLE_LIBRARIES = ("node-chart.js", "node-diff", "node-react", "node-react-dom", "node-scheduler")
 
 
 def patchelf(*words: str | Path) -> str:
@@ -86,7 +86,7 @@ class Bundle:
 
     @staticmethod
     def _make_portable(file: Path, libraries: Path) -> list[str]:
-        """Returns the libraries that the file needs. Each file gets a search path, because none is inherited."""
+        """Returns the libraries that the file needs. Unlike a RUNPATH, its RPATH precedes LD_LIBRARY_PATH."""
         require_old_glibc(file)
-        patchelf("--set-rpath", f"$ORIGIN/{os.path.relpath(libraries, file.parent)}", file)
+        patchelf("--force-rpath", "--set-rpath", f"$ORIGIN/{os.path.relpath(libraries, file.parent)}", file)
         return patchelf("--print-needed", file).split()

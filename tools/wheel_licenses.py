@@ -7,8 +7,9 @@ from collections.abc import Iterable
 from pathlib import Path
 
 COMMON_LICENSES = Path("/usr/share/common-licenses")  # the texts to which the packages refer
+CONSOLE_LIBRARIES = ("node-chart.js", "node-diff", "node-react", "node-react-dom", "node-scheduler")
 # Their code is part of the program or the module, so ldd does not list them.
-COMPILED_IN = ("libcli11-dev", "node-chart.js", "node-diff", "node-react")
+COMPILED_IN = ("libcli11-dev", *CONSOLE_LIBRARIES)
 
 
 def linked_packages(program: Path) -> set[str]:

@@ -210,7 +210,7 @@ def test_deleted_installation_is_restored_from_object_storage(witan, tmp_path, s
     witan.serves_all_writes()
 
 
-def test_plain_statefulset_serves_etcd_under_all_its_names(bed):
+def test_plain_statefulset_serves_etcd_under_all_its_names_and_replaces_a_member(bed):
     manifest = (harness.REPOSITORY / "deploy/statefulset.yaml").read_text()
     for old, new in (("image: witan ", f"image: {bed.image} "), ("cpu: 500m, memory: 2Gi", "cpu: 50m, memory: 100Mi"),
                      (".default.", ".plain."), ("kubectl ", "kubectl -n plain ")):
@@ -223,4 +223,11 @@ def test_plain_statefulset_serves_etcd_under_all_its_names(bed):
     client = "etcdctl --cacert certs/ca.pem --cert certs/root.pem --key certs/root.key --dial-timeout 30s"
     for name in ("witan-client.plain.svc", "witan-client.plain.svc.cluster.local", "witan-1.witan.plain.svc"):
         bed.retry(f"{client} --endpoints https://{name}:2379 put key value", "OK")
+
+    bed.run("kubectl -n plain set env statefulset/witan ETCD_INITIAL_CLUSTER_STATE=existing")
+    bed.run("kubectl -n plain rollout status statefulset/witan")
+    page = (harness.REPOSITORY / "docs/move/from-etcd.md").read_text()
+    commands = re.search(r"## Containers.*?```sh\n(.*?)```", page, re.DOTALL)[1]
+    bed.run("set -e; " + commands.replace("kubectl ", "kubectl -n plain "))
+    bed.retry(f"{client} --endpoints https://witan-2.witan.plain.svc:2379 get key", "value")
     bed.run("kubectl delete namespace plain --wait=false")

@@ -19,6 +19,8 @@ import release_archive
 import release_files
 from commands import witan
 from library_package import run
+from probed_servers import checks
+from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.packaged]
 
@@ -120,6 +122,32 @@ def test_authorities_of_the_system_secure_clients_and_buckets(root, place, store
     stack.callback((root / place).unlink)
     witan(*backup, **options)
     assert store.call("GET", f"/backups/{tmp_path.name}.db", "-f", "-o", "/dev/null") is not None
+
+
+def test_server_runs_scripts_after_its_folder_is_deleted(tmp_path, monkeypatch):
+    folder = release_files.unpack_archive("amd64", tmp_path / "old")
+    monkeypatch.setenv("WITAN_BIN", str(folder / "bin/witan"))
+    file = tmp_path / "checks.json"
+    file.write_text(json.dumps({"check": {"name": "c", "args": ["test", "-e", str(file)], "interval": "1s"}}))
+    with consul_server.cluster(1, tmp_path, "--consul-definitions", str(file)) as (member,):
+        eventually(lambda: checks(member).get("c", {}).get("Status") == "passing")
+        shutil.rmtree(folder)
+        file.unlink()
+        eventually(lambda: checks(member)["c"]["Status"] == "warning")
+
+
+def test_library_path_of_the_user_replaces_no_library_of_the_archive(tmp_path):
+    folder = release_files.unpack_archive("amd64", tmp_path / "archive")
+    for library in folder.glob("lib/witan/*.so*"):
+        (tmp_path / library.name).write_text("of another program")
+    assert "feature level" in run("env", f"LD_LIBRARY_PATH={tmp_path}", folder / "bin/witan", "--version")
+
+
+def test_script_of_zookeeper_serves_a_user_without_a_name(tmp_path):
+    script = release_files.unpack_archive("amd64", tmp_path / "archive") / "libexec/witan/zkServer.sh"
+    (tmp_path / "zoo.cfg").write_text(f"dataDir={tmp_path}\n")
+    nameless = ("unshare", "--user", "--map-user=54321", "env", "--unset=USER")
+    assert "zookeeper" in run(*nameless, script, "--config", tmp_path, "print-cmd")
 
 
 def test_checksums_and_the_sbom_cover_the_files(tmp_path):

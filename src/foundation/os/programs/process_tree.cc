@@ -1,11 +1,14 @@
 #include "foundation/os/programs/process_tree.h"
 
+#include <link.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <spawn.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
+#include <unistd.h>
+#include <string_view>
 
 #include <algorithm>
 #include <cerrno>
@@ -85,8 +88,17 @@ Result<pid_t> spawn_watchdog(const ProgramSpec& spec, const ProgramImage& image,
   return watchdog;
 }
 
+// An upgrade may delete the shared libraries of this process. A new run of the executable then dies in the loader.
+bool has_lost_a_library() {
+  const auto is_lost = [](dl_phdr_info* library, size_t /*size*/, void* /*data*/) -> int {
+    const bool is_file = std::string_view(library->dlpi_name).contains('/');
+    return is_file && ::access(library->dlpi_name, R_OK) != 0 ? 1 : 0;
+  };
+  return ::dl_iterate_phdr(is_lost, nullptr) != 0;
+}
+
 Result<pid_t> start_watchdog(const ProgramSpec& spec, const ProgramImage& image, ChannelEnds channel) {
-  if (spec.rules.owner == ProgramOwner::Command) return fork_watchdog(spec, image, channel);
+  if (spec.rules.owner == ProgramOwner::Command || has_lost_a_library()) return fork_watchdog(spec, image, channel);
   Result<pid_t> spawned = spawn_watchdog(spec, image, channel.watchdog);
   if (spawned || spawned.error().code == Code::Exhausted) return spawned;
   return fork_watchdog(spec, image, channel);  // as in a chroot without /proc
