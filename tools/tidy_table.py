@@ -172,6 +172,7 @@ LIBRARIES = {
     "linux/": "posix",
     "unistd.h": "posix",
     "dlfcn.h": "posix",
+    "link.h": "posix",
     "dirent.h": "posix",
     "sched.h": "posix",
     "spawn.h": "posix",

@@ -48,7 +48,8 @@ find_config() {
   data_dir="$(value_of dataDir "$config")"
   [ -n "$data_dir" ] || fail "$config does not say where dataDir is"
   pid_file="${ZOOPIDFILE:-$data_dir/zookeeper_server.pid}"
-  log_file="${ZOO_LOG_DIR:-$data_dir}/zookeeper-${USER:-$(id -un 2>/dev/null || true)}-server-${HOSTNAME:-$(uname -n)}.out"
+  local user="${USER:-$(id -un 2>/dev/null || true)}" # without a name, id prints the number and fails
+  log_file="${ZOO_LOG_DIR:-$data_dir}/zookeeper-$user-server-${HOSTNAME:-$(uname -n)}.out"
 }
 
 # Sets `command` to the command line. Of the JVM flags only properties are used.
