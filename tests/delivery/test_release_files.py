@@ -147,7 +147,7 @@ def test_script_of_zookeeper_serves_a_user_without_a_name(tmp_path):
     script = release_files.unpack_archive("amd64", tmp_path / "archive") / "libexec/witan/zkServer.sh"
     (tmp_path / "zoo.cfg").write_text(f"dataDir={tmp_path}\n")
     nameless = ("unshare", "--user", "--map-user=54321", "env", "--unset=USER")
-    assert "zookeeper" in run(*nameless, script, "--config", tmp_path, "print-cmd")
+    assert "no zookeeper to stop" in run(*nameless, script, "--config", tmp_path, "stop")
 
 
 def test_checksums_and_the_sbom_cover_the_files(tmp_path):
