@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Imports snapshots of Debian's etcd with more and more keys of 64 + 256 bytes, and exports the last one again.
+"""Imports snapshots of Debian's etcd with more and more keys of 64 + 256 bytes, and exports each in both formats.
 
 The memory of the import is its highest resident memory. That of the member is its resident memory after its start from
 the imported directory.
@@ -44,9 +44,10 @@ def measure(directory: pathlib.Path, snapshot: pathlib.Path, keys: int) -> dict[
         export_seconds, export_memory = measured(
             "export", "etcd", directory / "back.db", "--endpoints", member.endpoint
         )
+        zoo_seconds, zoo_memory = measured("export", "zookeeper", directory / "back", "--endpoints", member.endpoint)
     return {"keys": keys, "import_s": seconds, "us_per_key": seconds / keys * 1e6, "import_mib": memory,
             "member_mib": serving, "memory_ratio": memory / serving, "export_s": export_seconds,
-            "export_mib": export_memory}
+            "export_mib": export_memory, "zookeeper_s": zoo_seconds, "zookeeper_mib": zoo_memory}
 
 
 def main() -> None:

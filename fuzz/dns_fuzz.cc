@@ -12,6 +12,7 @@
 #include <ldns/ldns.h>
 
 #include "foundation/base/check.h"
+#include "foundation/wire/dns_relay.h"
 #include "foundation/wire/testing/expand.h"
 #include "services/dns/resolver.h"
 
@@ -54,6 +55,14 @@ void check_response(std::string_view message, DnsTransport transport) {
   CHECK(offset == response.size());
 }
 
+// The same bytes as the response of a recursor.
+void check_relay(std::string_view message) {
+  const std::string own = wire::encode_dns_query({{1, 'a', 0}}, wire::DnsType::A);
+  if (const auto query = wire::decode_dns_query(own); query && responds_to(message, *query)) wire::dns_code_of(message);
+  wire::open_alias_of(message);
+  CHECK(wire::with_answers_of(own, message).size() <= wire::DnsWriter::kClassicSize);
+}
+
 }  // namespace
 }  // namespace witan::dns
 
@@ -65,5 +74,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   for (const DnsTransport transport : {DnsTransport::Udp, DnsTransport::Tcp}) {
     witan::dns::check_response({exact.data(), exact.size()}, transport);
   }
+  witan::dns::check_relay({exact.data(), exact.size()});
   return 0;
 }

@@ -104,7 +104,7 @@ MODULES = {
     VERIFY: Module((BASE,)),
     SIM: Module((ANYTHING,), libraries=("protobuf",)),
     "program/migrate/zookeeper": Module(
-        (BASE, ENV), headers("core/store", "acl", "builder", "path", "store"), ("zlib", "snappy")
+        (BASE, ENV, WIRE), headers("core/store", "acl", "builder", "past", "path", "store"), ("zlib", "snappy")
     ),
     "program/migrate/etcd": Module(
         (BASE, ENV, AUTH, "foundation/proto"),

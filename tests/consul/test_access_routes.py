@@ -104,6 +104,8 @@ ROUTES = {
     "POST operator/raft/transfer-leader": guarded(RIGHT, status=None),
     "GET status/leader": public(),
     "GET status/peers": public(),
+    "GET coordinate/datacenters": public(),
+    "GET coordinate/nodes": public(),
     "GET connect/ca/roots": public(),
     "GET agent/connect/ca/roots": public(),
     "GET connect/ca/configuration": guarded(RIGHT),
@@ -171,7 +173,7 @@ NOT_SERVED = [
     *("PUT internal/datacenter/" + name for name in ("hello", "select", "intermediate")),
     "GET internal/datacenter/replica",
     *("GET internal/" + name for name in ("agent/endpoints", "agent/extract", "agent/rights", "server/report")),
-    "PUT internal/agent/trial", "PUT internal/agent/certificate",
+    "PUT internal/agent/trial", "PUT internal/agent/certificate", "GET coordinate/node/",
     *("* " + path for path in ("acl/", "coordinate/", "discovery-chain/", "peering/", "peerings", "agent/monitor",
                                "agent/host", "agent/metrics/stream", "internal/", "operator/")),
 ]

@@ -1,5 +1,6 @@
 """Logins with JWTs: auth methods, binding rules, templated policies and keys that rotate."""
 
+import http.server
 import json
 import pathlib
 import ssl
@@ -164,3 +165,42 @@ def test_a_secondary_below_the_feature_level_still_copies_and_ends_global_tokens
     secondary.restart()
     eventually(lambda: registers(secondary, templated))
     assert not registers(primary, templated)
+
+
+def test_claims_bind_as_in_consul(server):
+    add_method(server, {"JWTValidationPubKeys": KEY.pem, "BoundAudiences": "consul"})
+    server.ask("PUT", "acl/role", {"Name": "DevOps"})
+    for selector in ('value.team == ""', "list.groups is not empty"):
+        server.ask("PUT", "acl/binding-rule", {"AuthMethod": "JOBS", "Selector": selector, "BindType": "role",
+                                               "BindName": "devops"})
+    claims = [{}, {"groups": [""]}, {"groups": ["a"]}, {"org": {"team": ""}}]
+    assert ["Roles" in server.log_in(KEY.sign(**one), "Jobs").json for one in claims] == [False, False, True, True]
+    assert server.log_in(KEY.sign(aud="other")).status == 403
+
+
+def test_issuer_behind_a_proxy_chooses_the_algorithms(stack, tmp_path):
+    files, other_key = Authority(tmp_path / "files"), Key("EdDSA")
+    files.run("member", "issuer.invalid")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(files.cert("issuer.invalid"), files.key("issuer.invalid"))
+    issuer = "https://issuer.invalid"
+    document = {"issuer": issuer, "jwks_uri": issuer, "id_token_signing_alg_values_supported": ["ES256"],
+                "keys": [KEY.jwk(), other_key.jwk()]}
+
+    class Tunnel(http.server.BaseHTTPRequestHandler):
+        def do_CONNECT(self):
+            assert (self.path, self.headers["Proxy-Authorization"]) == ("issuer.invalid:443", "Basic YTpi")
+            self.wfile.write(b"HTTP/1.1 200 OK\r\n\r\n")
+            with context.wrap_socket(self.connection.dup(), server_side=True) as inner:
+                inner.recv(4096)
+                body = json.dumps(document)
+                inner.sendall(f"HTTP/1.1 200 OK\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+
+    proxy = stack.enter_context(http.server.HTTPServer(("127.0.0.1", 0), Tunnel))
+    stack.enter_context(ThreadPoolExecutor()).submit(proxy.serve_forever, 0.02)
+    stack.callback(proxy.shutdown)
+    server = new_agent(stack, tmp_path, "s", server=True, bootstrap_expect=1)
+    server.options.env = {"HTTPS_PROXY": f"a:b@127.0.0.1:{proxy.server_port}", "NO_PROXY": "suer.invalid"}
+    add_method(server.start().wait_ready(),
+               {"OIDCDiscoveryURL": issuer, "OIDCDiscoveryCACert": pathlib.Path(files.ca).read_text()})
+    assert [server.log_in(key.sign(iss=issuer)).status for key in (KEY, other_key)] == [200, 403]

@@ -7,7 +7,7 @@ import os
 import pytest
 
 from commands import run_witan
-from secured_consul import ROOT, Key, add_method, start_server
+from secured_consul import ACL, ROOT, Key, add_method, start_server
 
 
 def run_import(source, target, *flags, code=0, token=ROOT):
@@ -128,3 +128,19 @@ def test_auth_methods_keep_their_rules_and_tokens(stack, tmp_path):
     assert counts(run_import(old, new), "written") == {}
     assert new.log_in(key.sign()).json["TemplatedPolicies"] == token["TemplatedPolicies"]
     assert new.ask("POST", "acl/logout", token=token["SecretID"])
+
+
+@pytest.mark.long
+def test_token_must_see_everything_and_an_open_target_is_named(sides, stack, tmp_path):
+    old, new = sides
+    old.ask("PUT", "kv/vault/key", "1")
+    old.ask("PUT", "acl/policy", {"Name": "blind", "Rules": 'key_prefix "vault/" { policy = "deny" }'})
+    old.ask("PUT", "acl/role", {"Name": "admin", "Policies": [{"Name": "global-management"}]})
+    whole, blind = (old.ask("PUT", "acl/token", {"Roles": [{"Name": "admin"}], "Policies": more})["SecretID"]
+                    for more in ([], [{"Name": "blind"}]))
+    run_import(old, new)
+    run_import(old, new, "--prune", token=whole)
+    assert "without the policy blind" in run_import(old, new, "--prune", token=blind, code=1)
+    assert entries(new) == entries(old)
+    wide = start_server(stack, tmp_path, "wide", acl=ACL | {"default_policy": "allow"})
+    assert "Consul denies and Witan allows" in run_import(old, wide, "--dry-run", code=3)["not_carried"][0]

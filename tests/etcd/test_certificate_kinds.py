@@ -3,6 +3,7 @@
 import ssl
 
 import pytest
+from cryptography import x509
 
 import harness
 import security_probes
@@ -50,6 +51,7 @@ def kinds(tmp_path_factory):
     root("twin1", CA, subject="twin")
     root("twin2", CA, subject="twin")
     earlier = make("earlier", None, CA, "subjectKeyIdentifier=01:02", subject=own, key=own)
+    firm = root("firm", CA, "nameConstraints=permitted;DNS:a.test,permitted;email:a.test,excluded;URI:lab.test")
     made.admitted = [
         make("only-encipherment", own, LEAF, "keyUsage=keyEncipherment", rsa=True),
         make("any-usage", own, LEAF, "extendedKeyUsage=anyExtendedKeyUsage"),
@@ -59,6 +61,8 @@ def kinds(tmp_path_factory):
         *(make(f"of-{twin}", twin, LEAF, NO_HINT) for twin in ("twin1", "twin2")),
         make("below-any", make("any-ca", own, CA, "extendedKeyUsage=anyExtendedKeyUsage"), LEAF),
         root("pinned", LEAF),
+        make("first.last", firm, "extendedKeyUsage=clientAuth"),
+        make("mail-below", firm, "subjectAltName=email:x@eu.a.test,URI:spiffe://slab.test/x"),
     ]
     made.authority.expired("expired")
     made.refused = [
@@ -72,6 +76,9 @@ def kinds(tmp_path_factory):
         make("of-no-signer", make("no-signer", own, CA, "keyUsage=digitalSignature"), LEAF),
         make("too-deep", make("deep-ca", root("flat", f"{CA},pathlen:0"), CA), LEAF),
         make("outside", root("narrow", CA, "nameConstraints=critical,permitted;DNS:b.test"), LEAF),
+        make("mail-beside", firm, "subjectAltName=email:x@aa.test"),
+        make("uri-below", firm, "subjectAltName=URI:spiffe://x@one.LAB.test:1/y"),
+        make("uri-of-address", firm, "subjectAltName=URI:spiffe://192.0.2.1/y"),
         make("critical", own, LEAF, "1.2.3.4=critical,ASN1:NULL"),
         make("sha1", own, LEAF, more=("-sha1",)),
     ]
@@ -104,3 +111,20 @@ def test_a_chain_of_go_still_needs_the_host_of_its_server(kinds, tmp_path):
         for host, code in (("127.0.0.1", 0), ("localhost", 1)):
             run_witan("status", "--cacert", kinds.authority.cert("all"), code=code,
                       endpoints=f"https://{host}:{cluster[0].client_port.number}")
+
+
+@pytest.mark.parametrize("is_witan", [True, False], ids=["witan", "original"])
+def test_revoked_serial_counts_for_each_issuer_but_not_for_a_trusted_root(is_witan, tmp_path, stack):
+    files = security_probes.make_authority(tmp_path / "files")
+    files.run("client", "former")
+    files.run("revoke", "former")
+    openssl("crl", "-in", files.crl, "-outform", "der", "-out", files.directory / "list.der")
+    made = Kinds(files)
+    same_serial = ("-set_serial", x509.load_pem_x509_certificate(made.text("former").encode()).serial_number)
+    other = made.root("other", CA, more=same_serial)
+    names = [made.make("present", other, LEAF), made.make("twin", other, LEAF, more=same_serial)]
+    server = security_probes.Etcd(tmp_path)
+    server.configure(files, ["--trusted-ca-file=@other.pem", "--client-crl-file=@list.der"], is_witan)
+    stack.callback(server.dispose)
+    server.start().prepare()
+    assert [name for name in names if is_admitted(server, name)] == ["present"]

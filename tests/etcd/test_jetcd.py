@@ -1,29 +1,23 @@
 """jetcd, the Java client of etcd, while its token expires and access control is switched."""
 
-import subprocess
 import time
 
 import pytest
 
 import access
 import harness
+import maven
 from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.etcd, pytest.mark.timeout(900)]
 
 SOURCES = harness.REPOSITORY / "tests/etcd/jetcd"
-DOWNLOADS = harness.REPOSITORY / "build" / "jetcd"
-COPY_JARS = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies"
 TOKEN_TTL_S = 3
 
 
 @pytest.fixture(scope="module")
 def class_path(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("jetcd")
-    subprocess.run(["mvn", "--batch-mode", "--quiet", "--file", SOURCES / "pom.xml", f"-Dmaven.repo.local={DOWNLOADS}",
-                    f"-DoutputDirectory={folder}", COPY_JARS], check=True)
-    subprocess.run(["javac", "-proc:none", "-cp", folder / "*", "-d", folder, SOURCES / "Holder.java"], check=True)
-    return f"{folder}:{folder / '*'}"
+    return maven.compiled(SOURCES, tmp_path_factory.mktemp("jetcd"))
 
 
 def expect_event_and_renewal(holder, writer, value):

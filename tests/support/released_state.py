@@ -98,6 +98,8 @@ def tree(connection, path):
 
 def without_new_fields(got, expected):
     if isinstance(got, dict) and isinstance(expected, dict):
+        if got.get("TaggedAddresses", {}) is None and expected.get("TaggedAddresses") == {}:
+            got = got | {"TaggedAddresses": {}}  # null is a corrected result
         return {name: without_new_fields(got[name], expected[name]) for name in got.keys() & expected.keys()}
     if isinstance(got, list) and isinstance(expected, list) and len(got) == len(expected):
         return list(map(without_new_fields, got, expected))

@@ -126,3 +126,21 @@ def test_bad_tickets_are_refused_and_a_new_keytab_needs_no_restart(kdc):
         kdc.resume()
         (kdc.directory / "Server.keytab").unlink()
         assert "cannot use the keytab" in witan("check", *server.argv()[1:], code=1)
+
+
+@pytest.mark.parametrize("is_witan", [True, False], ids=["witan", "original"])
+def test_other_key_version_works_and_misspelt_switches_shorten_no_name(kdc, is_witan):
+    kdc.admin("modprinc", "-kvno", "7", "zookeeper/localhost")
+    switches = ("kerberos.removeHostFromPrincipal=True", "-Dkerberos.removeRealmFromPrincipal=true")
+    with kdc.server(*switches, is_witan=is_witan) as server:
+        assert kdc.kazoo_id(server) == f"app/one@{REALM}"
+
+
+def test_ticket_for_another_service_of_the_keytab_is_refused(kdc):
+    kdc.admin("addprinc", "-randkey", "web/localhost")
+    kdc.admin("ktadd", "-k", "Server.keytab", "web/localhost")
+    with kdc.server() as server:
+        with pytest.raises(subprocess.CalledProcessError):
+            kdc.run(sys.executable, "-c", KAZOO.replace('"zookeeper"', '"web"'),
+                    f"localhost:{server.client_port.number}")
+        assert kdc.kazoo_id(server) == f"app/one@{REALM}"

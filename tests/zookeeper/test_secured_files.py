@@ -137,3 +137,43 @@ def test_servers_may_count_from_zero_and_omit_their_own_host(stack, tmp_path):
     eventually(lambda: "Mode" in zk.four_letter_word(clients[0].address, "srvr"), ignoring=OSError)
     with zk.connect(clients[0].address) as session:
         assert session.error(zk.create("/a")) == 0
+
+
+@each_program
+def test_pkcs12_without_a_mac_trusts_only_its_trusted_entries(files, stack, tmp_path, is_witan):
+    store, port = tmp_path / "both.p12", new_port(stack)
+    openssl("pkcs12", "-export", "-nomac", "-in", files.cert("n1"), "-inkey", files.key("n1"), "-certfile", files.ca,
+            "-passout", f"pass:{PASSWORD}", "-out", store)
+    subprocess.run(["keytool", "-importcert", "-noprompt", "-file", files.cert("alice"), "-keystore", store,
+                    "-storepass", PASSWORD], check=True, capture_output=True)
+    lines = [f"ssl.{kind}Store.{line}" for kind in ("key", "trust")
+             for line in (f"location={store}", f"password={PASSWORD}")]
+    stack.enter_context(zoo_cfg.started(tmp_path, *secure(port), *lines, is_witan=is_witan))
+    assert session_of(stack, files, "alice", port).session
+    with pytest.raises((OSError, zk.Closed)):
+        session_of(stack, files, "root", port)
+
+
+def test_check_names_a_trusted_certificate_that_has_expired(files, tmp_path):
+    files.expired("past")
+    trust = f"ssl.trustStore.location={files.cert('past')}"
+    report = witan("check", "zookeeper", write_file(tmp_path, "secureClientPort=1", *stores(files)[:2], trust))
+    assert "CN=past" in report and "has expired" in report
+
+
+def test_property_that_zookeeper_never_reads_makes_a_superuser_only_for_released_data(tmp_path):
+    def is_super(server):
+        with zk.connect(server.zookeeper_endpoint) as session:
+            session.call(zk.create("/closed", acls=(zk.Acl(zk.READ, "ip", "192.0.2.1"),)))
+            session.value(zk.auth("digest", b"super:word"))
+            return session.error(zk.get_data("/closed")) == 0
+
+    digest = zk.digest_id("super:word")
+    with zoo_cfg.started(tmp_path, f"-DDigestAuthenticationProvider.superDigest={digest}") as server:
+        assert not is_super(server)
+        server.stop()
+        assert not is_super(server.start().wait_ready())
+        server.stop()
+        (server.data_dir / "witan/zoo-exact").unlink()
+        assert is_super(server.start().wait_ready())
+        assert server.output.wait_for("a new member would ignore it", 10)

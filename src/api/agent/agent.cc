@@ -14,6 +14,7 @@
 #include "api/agent/saved_state.h"
 #include "api/agent/saved_tokens.h"
 #include "api/consul/upstream.h"
+#include "services/dns/recursion.h"
 
 namespace witan::agent {
 namespace {
@@ -27,7 +28,7 @@ constexpr env::Metric kGivenMetric{"witan_agent_last_answers_given_total", Metri
 
 class ClientAgent final : public Agent, private api::consul::Upstream {
  public:
-  ClientAgent(AgentOptions options, const AgentEnvironment& environment, std::unique_ptr<env::DirectoryLock> lock)
+  ClientAgent(AgentOptions options, AgentEnvironment& environment, std::unique_ptr<env::DirectoryLock> lock)
       : options_(std::move(options)), loop_(environment.loop), log_(environment.parts.log),
         rng_(options_.registry.seed), lock_(std::move(lock)),
         directory_{loop_, environment.worker, environment.disk, options_.data_dir}, store_(loop_),
@@ -45,7 +46,10 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
         access_(
             directory_, {link_, answers_}, options_.registry, [this] { server_->review_access(); }, log_),
         forwarder_(loop_, link_, answers_, access_, options_.registry.memory),
-        lookups_(loop_, {link_, answers_, access_}, options_.registry, rng_.fork("dns")), dns_(loop_, lookups_) {}
+        lookups_(loop_, {link_, answers_, access_}, options_.registry, rng_.fork("dns")),
+        dialer_(std::move(environment.parts.dialer)),
+        recursion_({loop_, lookups_, dialer_.get(), options_.registry.dns}, rng_.fork("recursion"), log_),
+        dns_(loop_, recursion_, log_) {}
 
   Result<> start(api::consul::Server::Parts parts) {
     Rng ids = rng_.fork("node id");
@@ -59,6 +63,7 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
     std::string& id = options_.registry.definitions.node_id;
     if (id.empty()) id = saved_.node_id();
     link_.learn(saved_.endpoints());
+    if (options_.peer_ports) parts.process.join = std::bind_front(&ClientAgent::join, this);
     api::consul::Upstream& upstream = *this;
     discovery::LiveView& live =
         server_.emplace(loop_, store_, upstream, options_.registry, std::move(parts)).live_view();
@@ -128,6 +133,20 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
     });
   }
 
+  // The address is saved with those that the agent has learned, so that a restart needs no further join.
+  void join(const env::Address& server, Function<void(Result<>)> done) {
+    link_.greet(server, [this, server, done = std::move(done)](const Result<>& greeted) mutable {
+      if (!greeted) return done(greeted);
+      std::vector<env::Address> known = saved_.endpoints();
+      std::erase(known, server);
+      known.insert(known.begin(), server);
+      link_.learn(known);
+      saved_.set_endpoints(std::move(known));
+      presence_->report_soon();
+      saved_.flush(std::move(done));
+    });
+  }
+
   void save(Function<void(Result<>)> done) {
     access_.flush([this, done = std::move(done)](Result<> saved) mutable {
       saved ? saved_.flush(std::move(done)) : done(std::move(saved));
@@ -149,6 +168,8 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
   Access access_;
   Forwarder forwarder_;
   Lookups lookups_;
+  const std::unique_ptr<env::Dialer> dialer_;  // may be null
+  dns::Recursion recursion_;
   dns::DnsServer dns_;
   std::optional<api::consul::Server> server_;
   std::optional<Publisher> publisher_;

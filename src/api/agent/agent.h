@@ -20,7 +20,7 @@ namespace witan::agent {
 struct AgentOptions {
   // check_definitions() must accept these options, which must have `own_node` and `client_agent`.
   discovery::Options registry;
-  std::vector<env::Address> endpoints;  // of members; not empty
+  std::vector<env::Address> endpoints;  // of members; may be empty with `peer_ports`
   bool peer_ports = false;              // the endpoints are peer ports; false: ports for etcd clients
   std::string data_dir;
   bool is_guest = false;           // see api/consul/link/guests.h

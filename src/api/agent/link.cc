@@ -128,11 +128,28 @@ std::unique_ptr<env::Operation> Link::send(Request request, Done done) {
 bool Link::is_down() const { return !member_ && loop_.now() >= lost_at_ + kDownAfter; }
 
 void Link::learn(const std::vector<env::Address>& members) {
+  if (members.empty() && options_.seeds.empty()) return;  // the agent would lose its only way to the cluster
   addresses_ = options_.seeds;
   for (const env::Address& address : members) {
     if (addresses_.size() < kMaxAddresses && std::ranges::count(addresses_, address) == 0)
       addresses_.push_back(address);
   }
+}
+
+void Link::greet(const env::Address& address, Function<void(Result<>)> done) {
+  greeting_.reset();
+  if (after_greeting_) after_greeting_(fail(Code::Refused, "a later join has replaced this one"));
+  after_greeting_ = std::move(done);
+  greeted_ = std::make_shared<api::consul::MemberClient>(loop_, network_, address, options_.memory);
+  greeting_ =
+      greeted_->call(encode("GET", "/v1/status/leader"), api::consul::kReportTimeout, [this](const auto& answer) {
+        Result<> result;
+        if (!answer || answer->status != 200) {
+          result = fail(Code::Refused,
+                        fmt::format("Failed to join: {:.300}", answer ? answer->body : answer.error().message));
+        }
+        std::exchange(after_greeting_, nullptr)(std::move(result));
+      });
 }
 
 Link::Client Link::next_candidate() {

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -21,7 +22,7 @@ namespace witan::agent {
 class Link {
  public:
   struct Options {
-    std::vector<env::Address> seeds;  // not empty
+    std::vector<env::Address> seeds;  // empty: the agent waits for learn()
     std::string node;                 // the name and the address of the agent
     std::string address;
     env::MemoryBudget memory;
@@ -63,12 +64,22 @@ class Link {
   // Replaces the addresses that are tried besides the seeds.
   void learn(const std::vector<env::Address>& members);
 
+  // Asks whether a member listens at this address. Error: Refused, with the cause; also if a later call replaces this
+  // one.
+  void greet(const env::Address& address, Function<void(Result<>)> done);
+  // probe() and search_pause() require an address.
+  bool has_address() const { return !addresses_.empty(); }
+
   // True if the present member had a leader at the last probe.
   bool has_leader() const { return has_leader_; }
   // True if no member has answered for a while, so that a reader with a last known answer should not wait.
   bool is_down() const;
   // Empty without a member.
   std::string member_host() const { return member_ ? member_->address().host : ""; }
+  // For an agent without seeds, the address of the present member. A single server lists itself at another port.
+  std::optional<env::Address> joined_address() const {
+    return member_ && options_.seeds.empty() ? std::optional(member_->address()) : std::nullopt;
+  }
   // Counts the members that were used one after the other.
   uint64_t generation() const { return generation_; }
 
@@ -107,6 +118,9 @@ class Link {
   Instant warn_at_;  // the earliest time of the next warning
   Client probed_;
   std::unique_ptr<env::Operation> probe_;
+  Client greeted_;
+  std::unique_ptr<env::Operation> greeting_;
+  Function<void(Result<>)> after_greeting_;  // null after the answer
   std::map<uint64_t, Pending*> pending_;
   uint64_t last_pending_ = 0;
 };

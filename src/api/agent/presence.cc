@@ -45,6 +45,7 @@ void Presence::report() {
   const discovery::Options& options = parts_.live.view().options();
   const registry::NodePtr node = parts_.live.view().catalog().node(options.name);
   if (!node || !node->source.writable()) return report_in(milliseconds(5));
+  if (!parts_.link.has_address()) return report_in(kEarlyReportPause);
   const bool published = parts_.publisher.statuses_are_published();
   wire::JsonWriter out;
   out.open('{').field("id", options.definitions.node_id).field("datacenter", options.datacenter);
@@ -107,13 +108,16 @@ void Presence::ask_for_endpoints() {
           const Result<env::Address> address = env::parse_address(url.starts_with("https://") ? url.substr(8) : url);
           if (address && !address->is_wildcard() && (is_near || !address->is_loopback())) endpoints.push_back(*address);
         }
+        const std::optional<env::Address> joined = parts_.link.joined_address();
+        if (joined && std::ranges::count(endpoints, *joined) == 0) endpoints.push_back(*joined);
         parts_.link.learn(endpoints);
-        parts_.saved.set_endpoints(std::move(endpoints));
+        if (!endpoints.empty()) parts_.saved.set_endpoints(std::move(endpoints));
       });
 }
 
 // A report in progress must end first, because it would create the node again.
 void Presence::leave(Function<void(Result<>)> done) {
+  if (!parts_.link.has_address()) return parts_.loop.post([done = std::move(done)]() mutable { done({}); });
   after_leave_.push_back(std::move(done));
   parts_.publisher.stop();
   const bool has_request = phase_ == Phase::Reporting || phase_ == Phase::Leaving;

@@ -17,6 +17,10 @@ Result<Reply> status_peers(const Request&, const View& view) {
 
 // ---- Features that are switched off
 
+// The reads answer as a Consul that has measured no coordinate yet.
+Result<Reply> no_listed_coordinates(const Request&, const View&) { return json_reply("[]"); }
+Result<Reply> no_node_coordinate(const Request&, const View&) { return empty_reply(404); }
+Scope of_coordinates(const Request&, const View&) { return scope_of("coordinates"); }
 Result<Reply> no_coordinates(const Request&, const View&) { return text_reply(401, "Coordinate support disabled"); }
 Result<Reply> no_routing(const Request&, const View&) {
   return text_reply(403,
@@ -32,6 +36,9 @@ Result<Reply> blocked_endpoint(const Request&, const View&) {
 constexpr Route kClusterRoutes[] = {
     {"GET", "/v1/status/leader", status_leader},
     {"GET", "/v1/status/peers", status_peers},
+    {"GET", "/v1/coordinate/datacenters", no_listed_coordinates},
+    {"GET", "/v1/coordinate/nodes", no_listed_coordinates, of_coordinates},
+    {"GET", "/v1/coordinate/node/", no_node_coordinate, of_coordinates},
     {"*", "/v1/coordinate/", no_coordinates},
     {"*", "/v1/discovery-chain/", no_routing},
     {"*", "/v1/peering/", no_peering},

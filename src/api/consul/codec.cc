@@ -23,7 +23,7 @@ std::string end_with_indexes(JsonWriter& out, const registry::Source& source) {
 
 void begin_node(JsonWriter& out, const registry::Node& node, std::string_view dc) {
   out.open('{').field("ID", node.id).field("Node", node.name).field("Address", node.address).field("Datacenter", dc);
-  out.field("TaggedAddresses", node.tagged_addresses);
+  out.nullable("TaggedAddresses", node.tagged_addresses);
 }
 
 // Each name starts with `prefix`.

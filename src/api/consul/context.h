@@ -27,6 +27,8 @@ struct Process {
   Action reload;  // reads the configuration again, as SIGHUP does
   Action leave;   // ends the process; a client agent deletes its node first
   Function<void(Function<void(env::MetricPage)> done)> measure;  // gathers the metrics of the whole process
+  // Makes a client agent use the server with this peer port.
+  Function<void(env::Address server, Function<void(Result<>)> done)> join;
   // Stores a token of /v1/agent/token for the next start. `kind` is a name of kProcessTokens.
   Function<void(std::string kind, std::string token, Function<void(Result<>)> done)> save_token;
 };

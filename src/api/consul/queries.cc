@@ -103,6 +103,7 @@ Queries::Queries(env::Loop& loop, const Parts& parts, Rng rng)
     : loop_(loop), live_(parts.live), gate_(parts.gate), mode_(gate_.mode()), encoder_(parts.encoder),
       http_(parts.http), rng_(rng) {
   live_.add(*this);
+  if (parts.member != nullptr) recall_.emplace(loop, *parts.member, live_, [this] { on_recalled(); });
   trial_rounds_.set_running(gate_.access().on_trial());
 }
 
@@ -227,7 +228,9 @@ void Queries::start(Waiter& waiter) {
 void Queries::block_or_answer(Waiter& waiter) {
   const Duration wait = waiter.options.wait;
   const bool news = has_news(*waiter.query, waiter.options.index);
-  if (news || wait == Duration::zero()) return answer(waiter, news);
+  if (wait == Duration::zero()) return answer(waiter, news);
+  const bool blocks = !news || start_recall(*waiter.query, waiter.options.index);
+  if (!blocks) return answer(waiter, true);
   waiter.query->blocked.insert(waiter.key.connection);
   // The jitter spreads the timeouts of clients that were woken together.
   waiter.timeout.start(wait + Duration(rng_.between(0, wait.count() / 16)),
@@ -243,6 +246,20 @@ bool Queries::has_news(const Query& query, store::Revision index) const {
   if (live_.was_skipped(index) && !planted(Bug::QuerySleepsThroughRestore)) return true;
   if (const store::VersionRef entry = view.find(query.scope.entry)) return entry->mod_revision > index;
   return view.changed_after(query.scope.topics, index);
+}
+
+bool Queries::start_recall(const Query& query, store::Revision index) {
+  const View& view = live_.view();
+  if (!recall_ || index == store::Revision(0) || index >= view.horizon()) return false;
+  if (query.route.hash != nullptr || query.route.index != nullptr || view.find(query.scope.entry)) return false;
+  if (live_.was_skipped(index) || view.membership().holds_writes) return false;
+  return !view.changed_after(query.scope.topics, view.horizon()) && recall_->request(index);
+}
+
+void Queries::on_recalled() {
+  for (const auto& [id, weak] : std::map(by_id_)) {
+    if (const std::shared_ptr<Query> query = weak.lock()) release(*query, false);
+  }
 }
 
 // The request starts again, because a member that was cut off meanwhile must not claim that nothing has changed.
@@ -294,12 +311,18 @@ void Queries::wake(uint32_t id, bool certainly_changed) {
   query->encoding = nullptr;
   const bool all =
       certainly_changed && query->scope.entry.empty() && query->route.hash == nullptr && query->route.index == nullptr;
-  for (const uint32_t connection : std::exchange(query->blocked, {})) {
+  release(*query, all);
+}
+
+void Queries::release(Query& query, bool all) {
+  for (const uint32_t connection : std::exchange(query.blocked, {})) {
     Waiter& waiter = *waiters_.at(connection);
-    if (all || has_news(*query, waiter.options.index)) {
-      answer(waiter, true);
+    const store::Revision index = waiter.options.index;
+    const bool blocks = !all && (!has_news(query, index) || start_recall(query, index));
+    if (blocks) {
+      query.blocked.insert(connection);
     } else {
-      query->blocked.insert(connection);
+      answer(waiter, true);
     }
   }
 }

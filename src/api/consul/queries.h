@@ -10,11 +10,13 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "api/consul/acl/gate.h"
+#include "api/consul/recall.h"
 #include "api/consul/routes.h"
 #include "core/serving/access/trial_rounds.h"
 #include "core/serving/range_index.h"
@@ -45,6 +47,7 @@ class Queries final : private ViewObserver {
     Gate& gate;
     Encoder& encoder;
     HttpServer& http;
+    node::Client* member;  // null in a client agent
   };
   Queries(env::Loop& loop, const Parts& parts, Rng rng);
   ~Queries() override;
@@ -78,6 +81,11 @@ class Queries final : private ViewObserver {
   void start(Waiter& waiter);
   void block_or_answer(Waiter& waiter);
   bool has_news(const Query& query, store::Revision index) const;
+  // For a query with news. Returns true if the view is only too young to know, and has begun to find out.
+  bool start_recall(const Query& query, store::Revision index);
+  // Answers the blocked requests of the query that have news, or all of them.
+  void release(Query& query, bool all);
+  void on_recalled();
   void wake(uint32_t id, bool certainly_changed);
   void answer(Waiter& waiter, bool news);
   void encode(const std::shared_ptr<Query>& query);
@@ -105,6 +113,7 @@ class Queries final : private ViewObserver {
   std::deque<std::pair<HttpKey, bool>> postponed_;  // the arguments of answer()
   env::OncePerTurn next_turn_{loop_, [this] { answer_postponed(); }};
   TrialRounds trial_rounds_{loop_, [this] { return connections(); }, [this](uint32_t id) { try_out(id); }};
+  std::optional<Recall> recall_;  // of a member
   Guard guard_;
 };
 

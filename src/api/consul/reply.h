@@ -54,7 +54,9 @@ struct Request {
 };
 
 // With this parameter of `witan import consul`, an update also creates its record, which so keeps its id.
-inline bool is_import(const Request& request) { return request.target.has("import") && !request.clearance.limited(); }
+inline bool is_import(const Request& request) {
+  return request.target.has("import") && request.clearance.manages_acls();
+}
 
 // Both parse a parameter as Go does. The error is Invalid, with `message`.
 Result<uint64_t> parse_number(std::string_view text, std::string_view message);

@@ -79,6 +79,12 @@ bool is_for_authority(const Route& route) {
   return std::ranges::count(authority_routes(), route.path, &Route::path) > 0;
 }
 
+// As in Consul, a transaction may be at least as large as a value.
+size_t body_limit_of(const Route& route, const Options& options) {
+  if (route.path == "/v1/kv/") return options.max_value_bytes;
+  return route.path == "/v1/txn" ? std::max(options.max_txn_bytes, options.max_value_bytes) : route.max_body;
+}
+
 Result<> check_request(const wire::Http1Request& http, const wire::Target& target, size_t max_body) {
   const auto is_set = [](std::string_view value) { return !value.empty() && value != "default"; };
   const auto enterprise = [](std::string_view where, std::string_view feature) {
@@ -158,7 +164,7 @@ std::expected<Routed, Reply> route(const wire::Http1Request& http, const env::Pe
   const auto found =
       std::ranges::find_if(routes, [&](auto& one) { return one.method == http.method || one.method == "*"; });
   if (found == routes.end()) return std::unexpected(other_method(http.method, routes));
-  if (const Result<> valid = check_request(http, *target, found->max_body); !valid) {
+  if (const Result<> valid = check_request(http, *target, body_limit_of(*found, options)); !valid) {
     return std::unexpected(error_reply(valid.error()));
   }
   if (!options.mesh.signs && is_for_authority(*found)) {
@@ -166,6 +172,8 @@ std::expected<Routed, Reply> route(const wire::Http1Request& http, const env::Pe
   }
   if (path == found->path && !found->missing.empty())
     return std::unexpected(text_reply(400, std::string(found->missing)));
+  if (path.starts_with("/v1/agent/health/") && http.header("accept").starts_with("text/plain"))
+    target->parameters.emplace_back("format", "text");
   const Format format{wire::accepts_gzip(http.header("accept-encoding")), options.pretty || target->has("pretty")};
   Request request{.target = std::move(*target), .argument = path.substr(found->path.size()), .format = format};
   request.credentials = credentials_of(http, peer, *found, request.target);

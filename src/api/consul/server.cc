@@ -20,6 +20,7 @@
 #include "api/consul/login/verifiers.h"
 #include "api/consul/member_client.h"
 #include "api/consul/members/member_monitor.h"
+#include "api/consul/members/server_ports.h"
 #include "api/consul/queries.h"
 #include "api/consul/router.h"
 #include "api/consul/upstream.h"
@@ -29,6 +30,7 @@
 #include "services/discovery/configured.h"
 #include "services/discovery/reaper.h"
 #include "services/discovery/registration.h"
+#include "services/dns/recursion.h"
 
 namespace witan::api::consul {
 namespace {
@@ -71,7 +73,7 @@ class Server::Impl final : public HttpHandler {
         http_(loop, *this,
               {.idle = seconds(120),
                .max_connections = options_.max_connections,
-               .max_body = 4 * kMaxBody,
+               .max_body = std::max({4 * kMaxBody, options_.max_value_bytes, options_.max_txn_bytes}),
                .larger_body = max_body_of,
                .memory = options_.memory,
                .log = parts_.log}),
@@ -79,27 +81,29 @@ class Server::Impl final : public HttpHandler {
         gate_(loop, client, live_, parts_.access, upstream_ == nullptr ? nullptr : &upstream_->access()),
         encoder_(loop, options_.memory, [this] { return gate_.mode() == AccessMode::Deny; }),
         committer_(loop, client, live_, rng_.fork("ids"), parts_.log),
-        queries_(loop, {live_, gate_, encoder_, http_}, rng_.fork("jitter")),
+        queries_(loop, {live_, gate_, encoder_, http_, role.member}, rng_.fork("jitter")),
         reaper_(loop, live_, committer_, parts_.log),
         context_{loop, live_, committer_, gate_, role.member, parts_.process, parts_.log},
-        answerer_(context_, rng_.fork("dns")), dns_(loop, answerer_), configured_(
-                                                                          loop, committer_,
-                                                                          [this](auto scripts) {
-                                                                            if (runner_)
-                                                                              runner_->set_scripts(std::move(scripts));
-                                                                          },
-                                                                          parts_.log),
+        answerer_(context_, rng_.fork("dns")),
+        recursion_({loop, answerer_, parts_.dialer.get(), options_.dns}, rng_.fork("recursion"), parts_.log),
+        dns_(loop, recursion_, parts_.log), configured_(
+                                                loop, committer_,
+                                                [this](auto scripts) {
+                                                  if (runner_) runner_->set_scripts(std::move(scripts));
+                                                },
+                                                parts_.log),
         settings_timer_(loop) {
     if (parts_.prober) runner_.emplace(loop, live_, committer_, *parts_.prober, rng_.fork("probes"));
     if (role.member != nullptr) {
       context_.monitor = &monitor_.emplace(context_, std::move(parts_.setup));
       context_.federation = &federation_.emplace(context_, std::move(parts_.links));
       context_.authority = &authority_.emplace(context_);
-      context_.verifiers = &verifiers_.emplace(loop, gate_.access(), std::move(parts_.dialer), parts_.log);
+      context_.verifiers = &verifiers_.emplace(loop, gate_.access(), parts_.dialer.get(), options_.proxies, parts_.log);
       if (options_.is_secondary()) context_.replicator = &replicator_.emplace(context_);
       if (!options_.is_secondary()) policy_repair_.emplace(context_);
       if (!options_.is_secondary()) initial_entries_.emplace(context_, options_.mesh.initial_entries);
       sealer_.emplace(context_);
+      server_port_.emplace(context_);
       store_settings();
     }
     context_.leaves = &leaves_.emplace(context_, authority_ ? *authority_ : upstream_->leaf_source());
@@ -241,6 +245,11 @@ class Server::Impl final : public HttpHandler {
     const Result<Clearance> clearance = gate_.identify(routed->request.credentials);
     return clearance && clearance->enforced() ? clearance->subject : std::string();
   }
+  // An agent adds its own headers to the answers that it forwards.
+  std::string_view common_headers(const env::PeerInfo& peer) const override {
+    return is_internal(peer) ? std::string_view() : common_headers_;
+  }
+
   void on_input_ended(HttpKey key) override {
     end_wait(key);
     queries_.end_wait(key);
@@ -254,7 +263,8 @@ class Server::Impl final : public HttpHandler {
   }
   HttpResponse on_malformed(unsigned status) override {
     HttpResponse response = HttpHandler::on_malformed(status);
-    if (status == 413) response.body = fmt::format("Request body too large, max size: {} bytes.", kMaxBody);
+    if (status == 413)
+      response.body = fmt::format("Request body too large, max size: {} bytes.", options_.max_value_bytes);
     if (status == 503) response.body = "too many large requests are in progress; try again later";
     return response;
   }
@@ -324,6 +334,8 @@ class Server::Impl final : public HttpHandler {
   }
 
   const Options options_;
+  const std::string common_headers_ =
+      wire::header_lines({options_.response_headers.begin(), options_.response_headers.end()});
   Parts parts_;
   Upstream* const upstream_;  // null on a member
   Rng rng_;
@@ -347,8 +359,10 @@ class Server::Impl final : public HttpHandler {
   std::optional<CheckSealer> sealer_;              // of a member
   std::optional<Verifiers> verifiers_;             // of a member
   std::optional<PolicyRepair> policy_repair_;      // of a member of the primary datacenter
+  std::optional<ServerPort> server_port_;          // of a member
   std::optional<Leaves> leaves_;
   MemberAnswerer answerer_;
+  dns::Recursion recursion_;
   dns::DnsServer dns_;
   std::optional<checks::CheckRunner> runner_;
   discovery::Configured configured_;

@@ -36,7 +36,7 @@ class Server final : public FrontEnd {
     Links links;
     AccessOptions access;
     Pages* pages = nullptr;                 // null: there is no console; must outlive the server
-    std::unique_ptr<env::Dialer> dialer{};  // for the keys of auth methods; may be null
+    std::unique_ptr<env::Dialer> dialer{};  // for the keys of auth methods and for recursors; may be null
   };
 
   // The registry of a member. `loop` and `client` must outlive the server. Requires that check_definitions() accepts

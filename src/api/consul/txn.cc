@@ -348,18 +348,20 @@ Result<Reply> run_txn(const Request& request, Draft& draft) {
     if (done) done = std::visit([&](auto& subject) { return plan.run(operation.verb, subject); }, operation.subject);
     if (!done) errors.open('{').field("OpIndex", i).field("What", done.error().message).close('}');
   }
+  std::string end = "}";
   if (std::ranges::all_of(operations, is_reading_verb, &TxnOperation::verb)) {
     const bool known = !draft.view().membership().leader.empty();
     reply.headers = fmt::format("X-Consul-Knownleader: {}\r\nX-Consul-Lastcontact: 0\r\n", known);
+    end = fmt::format(R"(,"Index":0,"LastContact":0,"KnownLeader":{},"ConsistencyLevel":""}})", known);
   }
   if (const std::string listed = errors.take(); !listed.empty()) {
     reply.status = 409;
-    reply.head = fmt::format(R"({{"Results":null,"Errors":[{}]}})", listed);
+    reply.head = fmt::format(R"({{"Results":null,"Errors":[{}]{})", listed, end);
     return reply;
   }
   std::vector<ResultRow> results = plan.take_results();
   reply.head = R"({"Results":[)";
-  reply.tail = R"(],"Errors":null})";
+  reply.tail = R"(],"Errors":null)" + end;
   reply.rows = results.size();
   reply.after_write = draft.has_writes();
   reply.row = [results = std::move(results), at = draft.revision()](size_t i) mutable { return results[i](*at); };

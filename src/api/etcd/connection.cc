@@ -180,6 +180,10 @@ size_t Connection::unsent() const {
   return socket_->unsent() + (gateway_ != nullptr ? gateway_->waiting_answers() : 0);
 }
 
+void Connection::on_refused(std::string_view why) {
+  service_.refusals().add_request(service_.loop().now(), socket_->peer().remote, why);
+}
+
 void Connection::begin_close() {
   if (closing_) return;
   closing_ = true;

@@ -109,6 +109,7 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   }
   wire::PlainCallHandler* plain_call_handler(const wire::PlainRequest& request) override;
   std::optional<wire::PlainAnswer> on_plain_request(const wire::PlainRequest& request) override;
+  void on_refused(std::string_view why) override;
   std::string date() const override;
   // MemoryHolder
   Buffers buffers() const override;

@@ -16,7 +16,7 @@ Server::~Server() { loop_.cancel(leaderless_timer_); }
 
 void Server::accept(std::unique_ptr<env::Connection> connection, PortKind port) {
   if (const std::string_view why = connections_.refusal(); !why.empty()) {
-    service_.log().warn("refused a connection of {}: {}", connection->peer().remote, why);
+    service_.refusals().add(loop_.now(), connection->peer().remote, why);
     ++service_.counts().refused;
     return;
   }

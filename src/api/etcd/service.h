@@ -16,6 +16,7 @@
 #include "core/serving/memory_account.h"
 #include "foundation/base/guard.h"
 #include "foundation/base/log.h"
+#include "foundation/base/refusal_log.h"
 #include "foundation/base/rng.h"
 #include "foundation/env/loop.h"
 #include "foundation/env/turns.h"
@@ -46,6 +47,7 @@ class Service {
   WatchHub& watches() { return watches_; }
   const Options& options() const { return options_; }
   const Logger& log() const { return log_; }
+  RefusalLog& refusals() { return refusals_; }
   Rng& rng() { return rng_; }
   Counts& counts() { return counts_; }
   env::Turns& turns() { return turns_; }
@@ -82,6 +84,7 @@ class Service {
   Transport& transport_;
   Options options_;
   Logger log_;
+  RefusalLog refusals_{log_, "the etcd port"};
   Rng rng_;
   AccessControl access_;
   WatchHub watches_;

@@ -59,7 +59,7 @@ void Connection::on_bytes(std::string_view bytes) {
     switch (input) {
       case wire::ZookeeperInput::Packet: on_packet(packet); break;
       case wire::ZookeeperInput::Word: on_word(packet); break;
-      default: close("a packet has an invalid length"); break;
+      default: refuse_packet("a packet has an invalid length"); break;
     }
   }
   flush();
@@ -127,7 +127,7 @@ void Connection::reserve_packet() {
   if (framer_.expected() <= env::MemoryBudget::kSmall || !packet_memory_.is_idle()) return;
   const std::string_view sender = sender_of(authentication_.identities().subject(), socket_->peer());
   packet_memory_.request(context_.accounts.requests(), sender, framer_.expected(), [this](bool granted) {
-    granted ? context_.owner.flush_later(id_) : close("no memory for a large request became free in time");
+    granted ? context_.owner.flush_later(id_) : refuse_packet("no memory for a large request became free in time");
   });
 }
 
@@ -136,6 +136,11 @@ MemoryHolder::Buffers Connection::buffers() const {
   return {.input = waiting_bytes_ + (reserved > 0 ? 0 : framer_.memory()),
           .output = replies_.unsent() + replies_.held_events(),
           .awaited = paused_ && !replies_.all_answered() ? 0 : reserved};
+}
+
+void Connection::refuse_packet(std::string_view reason) {
+  context_.refusals.add_request(context_.loop.now(), socket_->peer().remote, reason);
+  close(reason);
 }
 
 void Connection::close(std::string_view reason) {
@@ -188,7 +193,7 @@ void Connection::on_word(std::string_view word) {
 
 void Connection::on_connect(std::string_view packet) {
   const std::optional<ConnectRequest> request = decode_connect(packet);
-  if (!request) return close("the connect request is malformed");
+  if (!request) return refuse_packet("the connect request is malformed");
   with_read_only_ = request->has_read_only;
   const HandshakeState state = handshake_state(context_);
   is_new_session_ = request->session_id == 0;

@@ -58,6 +58,9 @@ class Connection final : private env::ConnectionHandler, private MemoryHolder {
   void reset_statistics();
 
  private:
+  // Like close(), with a line in the log.
+  void refuse_packet(std::string_view reason);
+
   enum class Stage : uint8_t {
     Fresh,    // before the connect request
     Word,     // after a four-letter word; further input is ignored

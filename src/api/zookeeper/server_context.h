@@ -17,6 +17,7 @@
 #include "core/serving/memory_account.h"
 #include "core/store/types.h"
 #include "foundation/base/log.h"
+#include "foundation/base/refusal_log.h"
 #include "foundation/env/loop.h"
 #include "foundation/env/turns.h"
 
@@ -60,6 +61,7 @@ struct ServerContext {
   node::Client& client;
   const Options options;
   const Logger log;
+  RefusalLog refusals{log, "the ZooKeeper port"};
   ConnectionOwner& owner;
   AccessControl access{loop, client, options.access};
   FourLetterHandler* words = nullptr;  // null: four-letter words are disabled

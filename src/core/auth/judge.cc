@@ -173,6 +173,8 @@ RightsPtr Judge::rights_of(std::span<const std::string> roles, const Links& link
     add_links(rules, *tables_, role->links);
   }
   rights = std::make_shared<const Rights>(Rights::compile(grants, rules, tables_->settings.default_allow));
+  if (rights->is_root() && tables_->denials_bind_root)
+    rights = std::make_shared<const Rights>(Rights::root_except(rules));
   cached_intervals_ += rights->intervals();
   return rights;
 }

@@ -124,6 +124,19 @@ Rights Rights::root() {
   return rights;
 }
 
+Rights Rights::root_except(std::span<const Rule> rules) {
+  Rights rights = root();
+  for (size_t i = 0; i < kResources; ++i) {
+    const auto resource = static_cast<Resource>(i);
+    if (resource == Resource::Key) continue;
+    rights.steps_[i].clear();
+    for (const Step& step : steps_of(rules, resource, kAllVerbs))
+      append(rights.steps_[i], step.begin, step.verbs == 0 ? 0 : kAllVerbs);
+  }
+  rights.seal();
+  return rights;
+}
+
 Rights Rights::compile(std::span<const Grant> grants, std::span<const Rule> rules, bool default_allow) {
   Rights rights;
   for (size_t i = 0; i < kResources; ++i) {
@@ -138,6 +151,9 @@ Rights Rights::compile(std::span<const Grant> grants, std::span<const Rule> rule
 
 void Rights::seal() {
   root_ = allows(Resource::Acl, Verb::Write);
+  unlimited_ = root_ && std::ranges::all_of(steps_, [](const Steps& steps) {
+                 return steps.size() == 1 && steps.front().begin.empty();
+               });
   digest_ = fmt::format("{:02x}", fmt::join(sha1(encode()), ""));
 }
 
@@ -176,6 +192,7 @@ std::optional<Names> Rights::next_allowed(Resource resource, Verb verb, std::str
 
 bool Need::is_met_by(const Rights& rights) const {
   if (allows_name_or_prefix(rights, resource, *this, name)) return true;
+  if (rights.is_root()) return false;  // its right on all keys must not override its denial of an entry
   return resource == Resource::Entry && allows_name_or_prefix(rights, Resource::Key, *this, root + name);
 }
 

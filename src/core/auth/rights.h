@@ -35,6 +35,8 @@ class Rights {
   // No rights.
   Rights() = default;
   static Rights root();
+  // The rights of root, without the names for which the most specific rule is a denial.
+  static Rights root_except(std::span<const Rule> rules);
   // A name that no rule matches is open if `default_allow` is true, except for Resource::Key and Resource::Acl.
   static Rights compile(std::span<const Grant> grants, std::span<const Rule> rules, bool default_allow);
 
@@ -49,6 +51,8 @@ class Rights {
   std::optional<Names> next_allowed(Resource resource, Verb verb, std::string_view from) const;
   // The rights of an administrator, which znodes' ACLs do not limit.
   bool is_root() const { return root_; }
+  // Root without any denial.
+  bool is_unlimited() const { return unlimited_; }
 
   // Equal rights have equal encodings.
   std::string encode() const;
@@ -74,6 +78,7 @@ class Rights {
 
   std::array<Steps, kResources> steps_;
   bool root_ = false;
+  bool unlimited_ = false;
   std::string digest_;
 };
 using RightsPtr = std::shared_ptr<const Rights>;

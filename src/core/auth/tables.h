@@ -35,11 +35,13 @@ enum class Resource : uint8_t {
   Session,  // by the name of its node
   Event,
   Agent,
-  Operator,   // has only the empty name, like Acl
-  Acl,        // writing it means all rights, because the writer can grant them
+  Operator,   // has the empty name, like Acl, and kMeshName
+  Acl,        // writing it means all rights that no rule denies, because the writer can grant them
   Query,      // a prepared query
   Intention,  // by the name of its destination
 };
+// Consul's rule `mesh` is a rule for this name of Resource::Operator. So the rule `operator` applies in its absence.
+inline constexpr std::string_view kMeshName = "mesh";
 inline constexpr Resource kLastResource = Resource::Intention;
 inline constexpr size_t kResources = static_cast<size_t>(kLastResource) + 1;
 
@@ -168,6 +170,7 @@ struct Tables {
   std::vector<Token> tokens;
   std::vector<LoginRecord> methods{};
   std::vector<LoginRecord> bindings{};
+  bool denials_bind_root = false;  // not encoded: the store sets this field from store::kFeatureOfDenials on
 
   // Null if there is no such record.
   const User* user(std::string_view name) const;

@@ -154,6 +154,8 @@ class HttpServer::Connection final : private env::ConnectionHandler, private Mem
 
   void refuse(unsigned status) {
     keep_alive_ = head_ = false;
+    server_.refusals_.add_request(server_.loop_.now(), peer().remote,
+                                  status == 503 ? "no memory is free for its body" : wire::http1_error_text(status));
     HttpResponse response = server_.handler_.on_malformed(status);
     // The text of the handler names the usual limit.
     if (const uint64_t limit = decoder_.body_limit(); status == 413 && limit > server_.options_.max_body) {
@@ -168,12 +170,14 @@ class HttpServer::Connection final : private env::ConnectionHandler, private Mem
     const auto shared = response.shared_body ? std::span(*response.shared_body) : std::span<const Blob>();
     size_t size = response.body.size();
     for (const Blob& piece : shared) size += piece.size();
+    std::string all_headers(server_.handler_.common_headers(peer()));
+    if (!all_headers.empty()) all_headers += response.headers;
     Chain bytes;
     bytes.append(wire::encode_http1_head({.status = response.status,
                                           .content_type = response.content_type,
                                           .allow = response.allow,
                                           .keep_alive = keep,
-                                          .headers = response.headers,
+                                          .headers = all_headers.empty() ? response.headers : all_headers,
                                           .date = wire::http_date(server_.loop_.wall())},
                                          size));
     if (!head_) {
@@ -236,7 +240,8 @@ HttpServer::HttpServer(env::Loop& loop, HttpHandler& handler, const HttpOptions&
 HttpServer::~HttpServer() = default;
 
 void HttpServer::accept(std::unique_ptr<env::Connection> connection) {
-  if (!refusal().empty()) return;
+  if (connections_.stopping()) return;
+  if (!refusal().empty()) return refusals_.add(loop_.now(), connection->peer().remote, refusal());
   connections_.add([&](uint32_t id) { return std::make_unique<Connection>(*this, id, std::move(connection)); }).start();
 }
 

@@ -14,6 +14,7 @@
 #include "core/serving/memory_account.h"
 #include "foundation/base/blob.h"
 #include "foundation/base/function.h"
+#include "foundation/base/refusal_log.h"
 #include "foundation/base/time.h"
 #include "foundation/env/loop.h"
 #include "foundation/env/metrics.h"
@@ -49,6 +50,8 @@ class HttpHandler {
   virtual void on_request(HttpKey key, const wire::Http1Request& request) = 0;
   // Returns the user or token in whose turn a large body waits for memory; empty without valid credentials.
   virtual std::string subject_of(const wire::Http1Request& /*head*/, const env::PeerInfo& /*peer*/) { return {}; }
+  // Returns lines, each with "\r\n", for every response to this client.
+  virtual std::string_view common_headers(const env::PeerInfo& /*peer*/) const { return {}; }
   // The client closed its sending side before the answer. It may have left, so a long wait should end now.
   virtual void on_input_ended(HttpKey /*key*/) {}
   // The connection ended before the answer. Also called by ~HttpServer() and close_all().
@@ -109,6 +112,7 @@ class HttpServer {
   HttpHandler& handler_;
   const HttpOptions options_;
   size_t input_ = 0;  // see HttpOptions::max_input
+  RefusalLog refusals_{options_.log, "the HTTP port"};
   MemoryAccounts accounts_{loop_, options_.memory, options_.log};
   ConnectionTable<Connection> connections_;
 };

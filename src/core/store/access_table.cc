@@ -23,10 +23,19 @@ bool AccessTable::restore(std::string_view tables) {
   return decoded.has_value();
 }
 
+void AccessTable::follow_level(uint32_t level) {
+  const bool binds = level >= kFeatureOfDenials;
+  if (binds == judge_.tables().denials_bind_root) return;
+  const auto tables = std::make_shared<auth::Tables>(judge_.tables());
+  tables->denials_bind_root = binds;
+  judge_ = auth::Judge(tables);
+}
+
 void AccessTable::replace(auth::Tables tables, Blob encoded) {
   if (!encoded_.is_null()) digest_.remove(RowHash(RowHash::Kind::Access).bytes(encoded_).value());
   encoded_ = std::move(encoded);
   digest_.add(RowHash(RowHash::Kind::Access).bytes(encoded_).value());
+  tables.denials_bind_root = judge_.tables().denials_bind_root;
   judge_ = auth::Judge(std::make_shared<const auth::Tables>(std::move(tables)));
 }
 

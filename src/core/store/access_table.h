@@ -22,6 +22,8 @@ class AccessTable {
   Reason apply(std::string_view change, uint32_t level);
   // Takes the tables of a snapshot. Returns false if they are invalid.
   bool restore(std::string_view tables);
+  // Must follow each change of State::level(). May replace the tables of the judge.
+  void follow_level(uint32_t level);
 
  private:
   void replace(auth::Tables tables, Blob encoded);

@@ -196,6 +196,22 @@ TEST_F(StoreAccess, NeedsReplaceTheRightsOnKeysUntilTheTokenExpires) {
   EXPECT_TRUE(denied(kAlice, txn, {.needs = {of_token}}));
 }
 
+TEST_F(StoreAccess, DenialBindsAManagerFromItsLevelOn) {
+  change([](auth::Change& c) {
+    c.put.policies = {{.id = "p",
+                       .rules = {{Resource::Acl, "", true, auth::Rule::Level::Write},
+                                 {Resource::Entry, "vault/", true, auth::Rule::Level::Deny}}}};
+  });
+  const Txn txn{.success = {{Put{"/consul/vault/a"}}}};
+  const auth::Need vault{Resource::Entry, Verb::Write, "vault/a", false, "/consul/"};
+  EXPECT_FALSE(denied("token:t", txn, {.needs = {vault}}));
+  store.apply(store.applied_index() + 1, {.header = {.feature_level = kFeatureOfDenials}}, false);
+  EXPECT_TRUE(denied("token:t", txn, {.needs = {vault}}));
+  EXPECT_FALSE(denied("token:t", txn, {.needs = {{Resource::Service, Verb::Write, "web"}}}));
+  EXPECT_EQ(change([](auth::Change&) {}, "token:t"), Reason::None);
+  EXPECT_TRUE(denied("token:t", txn, {.needs = {vault}}));
+}
+
 TEST_F(StoreAccess, ZnodeOperationsNeedTheRightsOnTheirKeys) {
   put("/own/bob");
   put("/secret");

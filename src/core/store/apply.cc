@@ -361,6 +361,7 @@ void Store::raise_level(uint32_t level) {
   if (state_->level() < kFeatureOfTenants && level >= kFeatureOfTenants) state_->prefix_quotas.record_excess();
   assume_first_level(level);
   state_->marked_level = std::max(state_->marked_level, level);
+  state_->access.follow_level(state_->level());
 }
 
 Failure Store::foresee_denial(const Command& command, WallTime now) const {

@@ -73,11 +73,12 @@ bool Permit::is_user() const {
 }
 
 bool Permit::allows(const Header& header, const Body& body) const {
-  if (rights() == nullptr || rights()->is_root()) return true;
+  if (rights() == nullptr || rights()->is_unlimited()) return true;
   const bool of_registry = std::holds_alternative<Txn>(body) || std::holds_alternative<LeaseGrant>(body);
   if (of_registry && !header.needs.empty()) {
     return std::ranges::all_of(header.needs, [this](const auth::Need& need) { return meets(need); });
   }
+  if (rights()->is_root()) return true;
   return std::visit(
       [&]<class T>(const T& what) {
         if constexpr (is_one_of<T, Put, DeleteRange, Range, Txn>) {
@@ -167,7 +168,7 @@ bool Permit::meets(const auth::Need& need) const {
   const auth::RightsPtr held =
       need.subject.empty() ? standing_.rights : state_.access.judge().standing(need.subject, now_).rights;
   if (!need.is_met_by(*held)) return false;
-  if (need.resource != Resource::Entry) return true;
+  if (need.resource != Resource::Entry || rights()->is_root()) return true;
   const std::string key = need.root + need.name;
   return acls_allow(need.verb, {key, need.prefix ? auth::end_of_prefix(key) : "", !need.prefix});
 }

@@ -38,6 +38,8 @@ inline constexpr uint32_t kFeatureOfRestores = 11;
 inline constexpr uint32_t kFeatureOfTenants = 11;
 // An undo handles the parents of znodes within the rights of its caller (core U1).
 inline constexpr uint32_t kFeatureOfParentUndo = 11;
+// The explicit denials of a token with `acl = "write"` bind that token (core C6).
+inline constexpr uint32_t kFeatureOfDenials = 11;
 inline constexpr uint32_t kFeatureLevel = 11;  // the highest level that this program supports
 
 // A mark is the entry that states a level: the command Nothing with that level in its header. So a program without

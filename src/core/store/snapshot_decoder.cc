@@ -259,6 +259,7 @@ bool SnapshotDecoder::Progress::set_levels(uint64_t first, uint64_t marked) {
   if (first < kFeatureOfZnodes || first > marked) return false;
   state->first_level = static_cast<uint32_t>(first);
   state->marked_level = static_cast<uint32_t>(marked);
+  state->access.follow_level(state->level());
   return true;
 }
 

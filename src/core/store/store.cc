@@ -26,6 +26,7 @@ bool Store::level_is_marked() const { return state_->marked_level != 0; }
 uint32_t Store::first_level() const { return state_->first_level; }
 void Store::assume_first_level(uint32_t level) {
   if (!level_is_marked()) state_->first_level = level;
+  state_->access.follow_level(state_->level());
 }
 
 const BackupRecord& Store::backups() const { return state_->backups; }

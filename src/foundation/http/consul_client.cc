@@ -73,6 +73,8 @@ Result<ConsulAnswer> ConsulClient::call(std::string_view method, ConsulUrl url, 
   wire::Http1Answer received = TRY(send_to_any(*this, std::move(request), timeout + url.wait()));
   const uint64_t index = std::strtoull(std::string(received.header("x-consul-index")).c_str(), nullptr, 10);
   ConsulAnswer answer{.status = received.status, .index = index, .body = std::move(received.body)};
+  answer.is_filtered = received.header("x-consul-results-filtered-by-acls") == "true";
+  answer.default_policy = received.header("x-consul-default-acl-policy");
   if (answer.status == 200) return answer;
   if (answer.status == 404 && method == "GET" && url.text().starts_with("/v1/kv/")) {
     answer.body = "[]";

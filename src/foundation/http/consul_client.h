@@ -19,6 +19,8 @@ struct ConsulAnswer {
   unsigned status = 0;
   uint64_t index = 0;  // X-Consul-Index
   std::string body;
+  bool is_filtered = false;      // Consul 1.11 and later: rights have shortened the answer
+  std::string default_policy{};  // Consul 1.9 and later: "allow" or "deny"
 };
 
 struct KvPair {

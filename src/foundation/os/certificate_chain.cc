@@ -7,6 +7,7 @@
 #include <vector>
 #include "foundation/base/check.h"
 #include "foundation/base/x509.h"
+#include "foundation/os/name_constraints.h"
 
 namespace witan::os {
 
@@ -43,13 +44,16 @@ bool is_signed_by(X509* certificate, const X509* issuer) {
 }
 
 // Whether the constraints of `issuer` allow the certificates `below` it, of which the leaf is the first.
-bool may_issue(X509* issuer, const std::vector<X509*>& below, bool is_trusted) {
+bool may_issue(X509* issuer, const std::vector<X509*>& below, bool is_trusted, CertificateRules rules) {
   constexpr int kAuthority = 1;  // results of X509_check_ca()
   constexpr int kRootOfVersion1 = 3;
   const int kind = X509_check_ca(issuer);
   if (kind != kAuthority && !(is_trusted && kind == kRootOfVersion1)) return false;
   const long most_intermediates = X509_get_pathlen(issuer);
   if (most_intermediates >= 0 && std::ssize(below) - 1 > most_intermediates) return false;
+  if (rules != CertificateRules::Java) {
+    return std::ranges::all_of(below, [&](X509* one) { return go_permits_names(issuer, one); });
+  }
   const OpenSslPointer<NAME_CONSTRAINTS, NAME_CONSTRAINTS_free> names(
       static_cast<NAME_CONSTRAINTS*>(X509_get_ext_d2i(issuer, NID_name_constraints, nullptr, nullptr)));
   if (names == nullptr) return true;
@@ -59,7 +63,8 @@ bool may_issue(X509* issuer, const std::vector<X509*>& below, bool is_trusted) {
 
 class ChainSearch {
  public:
-  ChainSearch(X509_STORE_CTX* context, CertificateUsage usage) : context_(context), usage_(usage) {}
+  ChainSearch(X509_STORE_CTX* context, CertificateUsage usage, CertificateRules rules)
+      : context_(context), usage_(usage), rules_(rules) {}
 
   // Returns the whole chain that begins with `path`; null if there is none. A signature is checked only after its
   // issuer was proven, because a client could otherwise choose a key that is expensive to use.
@@ -78,7 +83,8 @@ class ChainSearch {
       std::vector<X509*> longer = path;
       longer.push_back(issuer);
       CertificateStack chain = complete(longer);
-      if (chain != nullptr && is_signed_by(last, issuer) && may_issue(issuer, path, is_trusted(issuer))) return chain;
+      if (chain != nullptr && is_signed_by(last, issuer) && may_issue(issuer, path, is_trusted(issuer), rules_))
+        return chain;
     }
     return nullptr;
   }
@@ -106,15 +112,20 @@ class ChainSearch {
 
   X509_STORE_CTX* const context_;
   const CertificateUsage usage_;
+  const CertificateRules rules_;
   int tried_ = 0;
 };
 
-int verify_with_openssl(X509_STORE_CTX* context, CertificateUsage usage) {
+int verify_with_openssl(X509_STORE_CTX* context, CertificateUsage usage, CertificateRules rules) {
   if (X509_verify_cert(context) != 1) return std::max(X509_STORE_CTX_get_error(context), X509_V_ERR_UNSPECIFIED);
+  const std::vector<X509*> chain = certificates_in(X509_STORE_CTX_get0_chain(context));
+  // Go excludes more names than OpenSSL.
+  for (auto issuer = chain.begin() + 1; issuer < chain.end() && rules != CertificateRules::Java; ++issuer) {
+    const auto is_permitted = [&](X509* one) { return go_permits_names(*issuer, one); };
+    if (!std::all_of(chain.begin(), issuer, is_permitted)) return X509_V_ERR_EXCLUDED_VIOLATION;
+  }
   const auto is_usable = [&](X509* certificate) { return has_usage(certificate, usage); };
-  return std::ranges::all_of(certificates_in(X509_STORE_CTX_get0_chain(context)), is_usable)
-             ? X509_V_OK
-             : X509_V_ERR_INVALID_PURPOSE;
+  return std::ranges::all_of(chain, is_usable) ? X509_V_OK : X509_V_ERR_INVALID_PURPOSE;
 }
 
 }  // namespace
@@ -125,11 +136,11 @@ bool has_usage(X509* certificate, CertificateUsage usage) {
   return (X509_get_extended_key_usage(certificate) & (wanted | XKU_ANYEKU)) != 0;
 }
 
-int verify_chain(X509_STORE_CTX* context, CertificateUsage usage) {
+int verify_chain(X509_STORE_CTX* context, CertificateUsage usage, CertificateRules rules) {
   X509_STORE_CTX_set_flags(context, X509_V_FLAG_PARTIAL_CHAIN);
-  const int verdict = verify_with_openssl(context, usage);
+  const int verdict = verify_with_openssl(context, usage, rules);
   if (verdict == X509_V_OK || verdict == X509_V_ERR_CERT_REJECTED) return verdict;
-  CertificateStack chain = ChainSearch(context, usage).complete({X509_STORE_CTX_get0_cert(context)});
+  CertificateStack chain = ChainSearch(context, usage, rules).complete({X509_STORE_CTX_get0_cert(context)});
   ERR_clear_error();
   if (chain == nullptr) return verdict;
   X509_STORE_CTX_set0_verified_chain(context, chain.release());

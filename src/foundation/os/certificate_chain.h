@@ -3,6 +3,8 @@
 
 #include <cstdint>
 
+#include "foundation/os/certificate_files.h"
+
 struct x509_st;
 struct x509_store_ctx_st;
 
@@ -18,6 +20,6 @@ bool has_usage(x509_st* certificate, CertificateUsage usage);
 // Every trusted certificate ends a chain.
 //
 // Requires that `context` has no purpose. Returns X509_V_OK and leaves the chain in `context`, or returns the error.
-int verify_chain(x509_store_ctx_st* context, CertificateUsage usage);
+int verify_chain(x509_store_ctx_st* context, CertificateUsage usage, CertificateRules rules);
 
 }  // namespace witan::os

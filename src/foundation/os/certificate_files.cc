@@ -70,7 +70,30 @@ Result<FileContents> parse_pem(const std::string& bytes, std::string password) {
   return out;
 }
 
-Result<FileContents> parse_pkcs12(PKCS12* store, const std::string& password) {
+// One file may be both stores.
+enum class StoreRole : uint8_t { Keys, Trust, TrustOfJava };
+
+// Adds the certificates that keytool has marked as trusted, and those of private keys without their chains.
+void add_trusted_by_java(FileContents& out, const PKCS12* store, const std::string& password) {
+  const OpenSslPointer<ASN1_OBJECT, ASN1_OBJECT_free> mark(OBJ_txt2obj("2.16.840.1.113894.746875.1.1", 1));
+  STACK_OF(PKCS7)* const safes = PKCS12_unpack_authsafes(store);
+  for (int i = 0; i < sk_PKCS7_num(safes); ++i) {
+    PKCS7* const safe = sk_PKCS7_value(safes, i);
+    STACK_OF(PKCS12_SAFEBAG)* const bags =
+        PKCS7_type_is_data(safe) ? PKCS12_unpack_p7data(safe) : PKCS12_unpack_p7encdata(safe, password.c_str(), -1);
+    for (int j = 0; j < sk_PKCS12_SAFEBAG_num(bags); ++j) {
+      const PKCS12_SAFEBAG* const bag = sk_PKCS12_SAFEBAG_value(bags, j);
+      const bool is_marked = X509at_get_attr_by_OBJ(PKCS12_SAFEBAG_get0_attrs(bag), mark.get(), -1) >= 0;
+      if (!is_marked && PKCS12_SAFEBAG_get0_attr(bag, NID_localKeyID) == nullptr) continue;
+      if (X509* const certificate = PKCS12_SAFEBAG_get1_cert(bag)) out.certificates.emplace_back(certificate);
+    }
+    sk_PKCS12_SAFEBAG_pop_free(bags, PKCS12_SAFEBAG_free);
+  }
+  sk_PKCS7_pop_free(safes, PKCS7_free);
+  ERR_clear_error();
+}
+
+Result<FileContents> parse_pkcs12(PKCS12* store, const std::string& password, StoreRole role) {
   EVP_PKEY* key = nullptr;
   X509* own = nullptr;
   STACK_OF(X509)* others = nullptr;
@@ -83,11 +106,15 @@ Result<FileContents> parse_pkcs12(PKCS12* store, const std::string& password) {
   if (own != nullptr) out.certificates.emplace_back(own);
   while (X509* const next = sk_X509_shift(others)) out.certificates.emplace_back(next);
   sk_X509_free(others);
-  return out;
+  if (role != StoreRole::TrustOfJava) return out;
+  FileContents trusted;
+  add_trusted_by_java(trusted, store, password);
+  // Java cannot use a file of `openssl pkcs12 -nokeys` at all, so that file was made for Witan.
+  return trusted.certificates.empty() && out.key == nullptr ? std::move(out) : std::move(trusted);
 }
 
-Result<std::string> pem_of_pkcs12(PKCS12* store, const std::string& password) {
-  const FileContents contents = TRY(parse_pkcs12(store, password));
+Result<std::string> pem_of_pkcs12(PKCS12* store, const std::string& password, StoreRole role) {
+  const FileContents contents = TRY(parse_pkcs12(store, password, role));
   std::string text;
   for (const auto& certificate : contents.certificates) text += x509::to_pem(PEM_write_bio_X509, certificate.get());
   if (contents.key == nullptr) return text;
@@ -96,7 +123,7 @@ Result<std::string> pem_of_pkcs12(PKCS12* store, const std::string& password) {
 
 // Java 8 and OpenSSL 1.1 encrypt with RC2. That cipher is loaded into a private instance of OpenSSL, so that nothing
 // else can use it. Only text leaves the instance.
-Result<FileContents> parse_old_pkcs12(PKCS12* store, const std::string& password) {
+Result<FileContents> parse_old_pkcs12(PKCS12* store, const std::string& password, StoreRole role) {
   using Provider = OpenSslPointer<OSSL_PROVIDER, OSSL_PROVIDER_unload>;
   const OpenSslPointer<OSSL_LIB_CTX, OSSL_LIB_CTX_free> instance(OSSL_LIB_CTX_new());
   const std::string providers = openssl_providers_folder();
@@ -104,7 +131,7 @@ Result<FileContents> parse_old_pkcs12(PKCS12* store, const std::string& password
   const Provider usual(OSSL_PROVIDER_load(instance.get(), "default"));
   const Provider legacy(OSSL_PROVIDER_load(instance.get(), "legacy"));
   OSSL_LIB_CTX* const before = OSSL_LIB_CTX_set0_default(instance.get());  // of this thread
-  const Result<std::string> text = pem_of_pkcs12(store, password);
+  const Result<std::string> text = pem_of_pkcs12(store, password, role);
   OSSL_LIB_CTX_set0_default(before);
   return text ? parse_pem(*text, "") : text.error();
 }
@@ -118,18 +145,15 @@ Result<> use_system_authorities(SSL_CTX* context) {
   return {};
 }
 
-// One JKS file may be both stores.
-enum class StoreRole : uint8_t { Keys, Trust };
-
 Result<FileContents> parse_jks(const std::string& bytes, const std::string& password, StoreRole role) {
   const JavaKeyStore store = TRY(parse_java_key_store(bytes, password));
   FileContents out;
-  for (const std::string& certificate : role == StoreRole::Trust ? store.trusted : store.chain) {
+  for (const std::string& certificate : role != StoreRole::Keys ? store.trusted : store.chain) {
     const auto* der = reinterpret_cast<const unsigned char*>(certificate.data());
     out.certificates.emplace_back(d2i_X509(nullptr, &der, static_cast<long>(certificate.size())));
     if (out.certificates.back() == nullptr) return fail(Code::Invalid, take_file_error());
   }
-  if (role == StoreRole::Trust) return out;
+  if (role != StoreRole::Keys) return out;
   if (store.key.empty()) return fail(Code::Invalid, "the JKS file has no key with the password of the store");
   const auto* der = reinterpret_cast<const unsigned char*>(store.key.data());
   out.key.reset(d2i_AutoPrivateKey(nullptr, &der, static_cast<long>(store.key.size())));
@@ -149,8 +173,10 @@ Result<FileContents> parse_certificate_file(const std::string& path, const std::
   const OpenSslPointer<PKCS12, PKCS12_free> store(d2i_PKCS12(nullptr, &der, static_cast<long>(bytes.size())));
   ERR_clear_error();
   if (store == nullptr) return parse_pem(bytes, password);
-  Result<FileContents> contents = parse_pkcs12(store.get(), password);
-  return contents ? std::move(contents) : parse_old_pkcs12(store.get(), password);
+  // Java reads a file without a MAC, for which OpenSSL accepts no password.
+  if (PKCS12_mac_present(store.get()) == 0) PKCS12_set_mac(store.get(), password.c_str(), -1, nullptr, 0, 1, nullptr);
+  Result<FileContents> contents = parse_pkcs12(store.get(), password, role);
+  return contents ? std::move(contents) : parse_old_pkcs12(store.get(), password, role);
 }
 
 std::unexpected<Error> unusable_file(const std::string& path, std::string_view content, std::string_view why) {
@@ -161,9 +187,10 @@ constexpr std::string_view kNoneFound = "none found (expected PEM without a pass
 
 Result<> use_authorities(SSL_CTX* context, const CertificateFiles& files, TlsUse use) {
   constexpr std::string_view kContent = "the certificates of authorities";
+  const StoreRole role = files.rules == CertificateRules::Java ? StoreRole::TrustOfJava : StoreRole::Trust;
   int added = 0;
   for (const std::string& path : authority_files(files.authorities)) {
-    const Result<FileContents> contents = parse_certificate_file(path, files.authorities_password, StoreRole::Trust);
+    const Result<FileContents> contents = parse_certificate_file(path, files.authorities_password, role);
     if (!contents) return unusable_file(path, kContent, contents.error().message);
     for (const auto& certificate : contents->certificates) {
       added += X509_STORE_add_cert(SSL_CTX_get_cert_store(context), certificate.get());

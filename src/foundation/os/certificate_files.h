@@ -12,6 +12,13 @@ struct ssl_ctx_st;
 
 namespace witan::os {
 
+// The program by whose rules the files are read, where the originals differ.
+enum class CertificateRules : uint8_t {
+  Go,
+  Etcd,  // as Go, and a single revocation list applies to the serial numbers of all issuers
+  Java,  // the name constraints of RFC 5280, and a PKCS#12 file trusts only the certificates that Java trusts
+};
+
 // A file is in PEM, PKCS#12 or JKS format; its contents decide.
 struct CertificateFiles {
   std::string authorities;     // file or directory; empty: a client trusts the authorities of the system, a server none
@@ -26,6 +33,8 @@ struct CertificateFiles {
   // load. With the function, `certificate` only names the cluster file in messages.
   std::string authorities_text{};
   std::function<Result<std::string>()> issue{};
+
+  CertificateRules rules = CertificateRules::Go;
 
   bool has_authorities() const { return !authorities.empty() || trusts_system || !authorities_text.empty(); }
 };

@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "foundation/os/refusal_log.h"
+#include "foundation/base/refusal_log.h"
 #include "foundation/os/tls_connector.h"
 #include "foundation/os/tls_stream.h"
 

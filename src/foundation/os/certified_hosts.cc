@@ -7,9 +7,9 @@
 
 #include <fmt/format.h>
 
+#include "foundation/base/refusal_log.h"
 #include "foundation/os/name_service.h"
 #include "foundation/os/names.h"
-#include "foundation/os/refusal_log.h"
 #include "foundation/os/tls_rules.h"
 #include "foundation/os/tls_stream.h"
 

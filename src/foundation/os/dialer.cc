@@ -6,13 +6,17 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <boost/asio/read_until.hpp>
+#include <boost/asio/write.hpp>
 
 #include "foundation/base/guard.h"
+#include "foundation/base/printable.h"
 #include "foundation/env/timer.h"
 #include "foundation/os/resolver.h"
 #include "foundation/os/resources.h"
 #include "foundation/os/stream.h"
 #include "foundation/os/tls_stream.h"
+#include "foundation/os/udp_call.h"
 
 namespace witan::os {
 namespace {
@@ -28,6 +32,10 @@ class SystemDialer final : public env::Dialer {
         resolver_(loop, [this, spare] { return room_for_look_ups(spare); }) {}
 
   std::unique_ptr<env::Operation> dial(env::Address address, std::optional<env::DialTls> tls, Done done) override;
+  std::unique_ptr<env::Operation> send_datagram(const env::Address& address, std::string_view bytes,
+                                                std::function<void(Result<std::string>)> on_reply) override {
+    return start_udp_call(loop_, descriptors_, address, bytes, std::move(on_reply));
+  }
   size_t capacity() const override { return std::max(descriptor_limit(1) / 4, 1); }
 
  private:
@@ -67,6 +75,10 @@ class SystemDialer::Dial final : public env::Operation {
       : dialer_(dialer), loop_(dialer.loop_), address_(std::move(address)), tls_(std::move(tls)),
         done_(std::move(done)) {
     resolve();
+  }
+  ~Dial() override {
+    ErrorCode ignored;
+    if (tunnel_) tunnel_->close(ignored);
   }
 
  private:
@@ -108,7 +120,8 @@ class SystemDialer::Dial final : public env::Operation {
       if (attempt != tried_) return;
       const Loop::Impl::Turn turn(loop_.impl());
       timer_.cancel();
-      result ? on_error(result) : on_connected();
+      if (result) return on_error(result);
+      tls_ && !tls_->tunnel_request.empty() ? open_tunnel() : on_connected();
     }));
   }
 
@@ -119,6 +132,26 @@ class SystemDialer::Dial final : public env::Operation {
     if (shortage) return finish(fail(Code::Exhausted, text));
     if (first_error_.empty()) first_error_ = text;
     tried_ < addresses_.size() ? connect_next() : finish(fail(Code::Unavailable, first_error_));
+  }
+
+  // The client speaks first in TLS, so no byte follows the answer of the proxy. A failed write also fails the read.
+  void open_tunnel() {
+    constexpr size_t kMaxProxyAnswer = 16 << 10;
+    const auto request = std::make_shared<const std::string>(tls_.value_or(env::DialTls()).tunnel_request);
+    const auto answer = std::make_shared<std::string>();
+    // These operations have several steps, which use the socket also after the end of this object.
+    tunnel_ = std::make_shared<boost::asio::ip::tcp::socket>(std::move(socket_));
+    boost::asio::async_write(*tunnel_, boost::asio::buffer(*request),
+                             [request, kept = tunnel_](const ErrorCode&, size_t) {});
+    auto on_answer = [this, answer, kept = tunnel_](const ErrorCode& error, size_t) {
+      const Loop::Impl::Turn turn(loop_.impl());
+      socket_ = std::move(*kept);
+      const std::string line = answer->substr(0, answer->find('\r'));
+      if (!error && (line.starts_with("HTTP/1.1 200") || line.starts_with("HTTP/1.0 200"))) return on_connected();
+      finish(fail(Code::Refused, fmt::format("no tunnel: {:.100}", error ? error.message() : printable(line))));
+    };
+    boost::asio::async_read_until(*tunnel_, boost::asio::dynamic_buffer(*answer, kMaxProxyAnswer), "\r\n\r\n",
+                                  guard_.wrap(std::move(on_answer)));
   }
 
   void on_connected() {
@@ -157,6 +190,7 @@ class SystemDialer::Dial final : public env::Operation {
   std::string first_error_;
   boost::asio::ip::tcp::endpoint endpoint_;
   boost::asio::ip::tcp::socket socket_{loop_.impl().context};
+  std::shared_ptr<boost::asio::ip::tcp::socket> tunnel_;  // has the socket until the proxy answers
   std::unique_ptr<env::Connection> connection_;
   env::Timer timer_{loop_};
   Guard guard_;

@@ -4,7 +4,7 @@
 #include <string_view>
 #include <utility>
 
-#include "foundation/os/refusal_log.h"
+#include "foundation/base/refusal_log.h"
 
 namespace witan::os {
 namespace {

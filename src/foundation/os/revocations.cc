@@ -15,10 +15,13 @@ namespace {
 
 using RevocationList = OpenSslPointer<X509_CRL, X509_CRL_free>;
 
+std::string bytes_of_serial(const ASN1_INTEGER* serial) {
+  return {ASN1_STRING_get0_data(serial), ASN1_STRING_get0_data(serial) + ASN1_STRING_length(serial)};
+}
+
 // OpenSSL hashes the canonical form of a name, so the string types of two encodings may differ.
 std::string revocation_key(const X509_NAME* issuer, const ASN1_INTEGER* serial) {
-  std::string key = fmt::format("{:x} ", X509_NAME_hash_ex(issuer, nullptr, nullptr, nullptr));
-  return key.append(reinterpret_cast<const char*>(ASN1_STRING_get0_data(serial)), ASN1_STRING_length(serial));
+  return fmt::format("{:x} {}", X509_NAME_hash_ex(issuer, nullptr, nullptr, nullptr), bytes_of_serial(serial));
 }
 
 // Returns no list if any list is damaged.
@@ -42,7 +45,7 @@ std::vector<RevocationList> parse_revocation_lists(const std::string& bytes) {
 
 }  // namespace
 
-Result<Revocations> Revocations::read(const std::string& path) {
+Result<Revocations> Revocations::read(const std::string& path, CertificateRules rules) {
   const Result<std::string> bytes = read_whole_file(path);
   const std::vector<RevocationList> lists = parse_revocation_lists(bytes.value_or(""));
   if (lists.empty()) {
@@ -55,9 +58,14 @@ Result<Revocations> Revocations::read(const std::string& path) {
     for (int i = 0; i < sk_X509_REVOKED_num(entries); ++i) {
       const ASN1_INTEGER* const serial = X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(entries, i));
       out.revoked_.insert(revocation_key(X509_CRL_get_issuer(list.get()), serial));
+      if (rules == CertificateRules::Etcd && lists.size() == 1) out.serials_.insert(bytes_of_serial(serial));
     }
   }
   return out;
+}
+
+bool Revocations::contains_serial_of(const X509* certificate) const {
+  return !serials_.empty() && serials_.contains(bytes_of_serial(X509_get0_serialNumber(certificate)));
 }
 
 bool Revocations::contains(const X509* certificate) const {

@@ -6,7 +6,7 @@
 
 #include "foundation/base/check.h"
 #include "foundation/base/guard.h"
-#include "foundation/os/refusal_log.h"
+#include "foundation/base/refusal_log.h"
 #include "foundation/os/tls_connector.h"
 #include "foundation/os/tls_stream.h"
 

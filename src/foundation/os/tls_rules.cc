@@ -116,7 +116,12 @@ int judge_certificate(X509* certificate, const TlsStream::Role& role) {
   return needs_name && !has(policy.server_name) ? X509_V_ERR_HOSTNAME_MISMATCH : X509_V_OK;
 }
 
-bool has_revoked(const STACK_OF(X509) * chain, const Revocations& revocations) {
+// `chain` is the verified chain. `sent` has the certificates of the handshake, with or without the leaf.
+bool has_revoked(const STACK_OF(X509) * chain, const STACK_OF(X509) * sent, const Revocations& revocations) {
+  if (sk_X509_num(chain) > 0 && revocations.contains_serial_of(sk_X509_value(chain, 0))) return true;
+  for (int i = 0; i < sk_X509_num(sent); ++i) {
+    if (revocations.contains_serial_of(sk_X509_value(sent, i))) return true;
+  }
   for (int i = 0; i < sk_X509_num(chain); ++i) {
     if (revocations.contains(sk_X509_value(chain, i))) return true;
   }
@@ -130,8 +135,9 @@ int verify_by_policy(X509_STORE_CTX* chain, void*) {
   if (role.policy == nullptr) return X509_verify_cert(chain);
   CertificateUsage usage = role.is_client ? CertificateUsage::Server : CertificateUsage::Client;
   if (role.policy->ends == TlsPolicy::Ends::Group) usage = CertificateUsage::Any;
-  int verdict = verify_chain(chain, usage);
-  if (verdict == X509_V_OK && has_revoked(X509_STORE_CTX_get0_chain(chain), role.context.revocations())) {
+  int verdict = verify_chain(chain, usage, role.context.rules());
+  if (verdict == X509_V_OK &&
+      has_revoked(X509_STORE_CTX_get0_chain(chain), X509_STORE_CTX_get0_untrusted(chain), role.context.revocations())) {
     verdict = X509_V_ERR_CERT_REVOKED;
   }
   if (verdict == X509_V_OK) verdict = judge_certificate(X509_STORE_CTX_get0_cert(chain), role);
@@ -234,7 +240,7 @@ bool matches_host(std::string_view pattern, std::string_view host) {
 }
 
 bool is_peer_revoked(const SSL* ssl, const Revocations& revocations) {
-  return has_revoked(SSL_get0_verified_chain(ssl), revocations);
+  return has_revoked(SSL_get0_verified_chain(ssl), SSL_get_peer_cert_chain(ssl), revocations);
 }
 
 }  // namespace witan::os

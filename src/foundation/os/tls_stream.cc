@@ -226,7 +226,8 @@ Result<std::unique_ptr<const TlsContext>> TlsContext::with_certificates(const Ce
                                                                         std::vector<ClusterKey> keys) {
   std::unique_ptr<TlsContext> context = without_certificates(use, std::move(keys));
   TRY(load_certificate_files(context->get(), files, use));
-  if (!files.revocations.empty()) context->revocations_ = TRY(Revocations::read(files.revocations));
+  if (!files.revocations.empty()) context->revocations_ = TRY(Revocations::read(files.revocations, files.rules));
+  context->rules_ = files.rules;
   return std::unique_ptr<const TlsContext>(std::move(context));
 }
 

@@ -43,6 +43,7 @@ class TlsContext {
 
   const std::vector<ClusterKey>& keys() const { return keys_; }
   const Revocations& revocations() const { return revocations_; }
+  CertificateRules rules() const { return rules_; }
   ssl_ctx_st* get() const { return context_; }
 
  private:
@@ -52,6 +53,7 @@ class TlsContext {
   const std::vector<ClusterKey> keys_;
   ssl_ctx_st* context_;
   Revocations revocations_;
+  CertificateRules rules_ = CertificateRules::Go;
 };
 
 // A connection that encrypts its bytes and sends them through the connection `below`. All calls are made on the loop of

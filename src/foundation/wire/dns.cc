@@ -266,4 +266,19 @@ std::string DnsWriter::finish(Header header) {
   return message;
 }
 
+Chain frame_dns_message(std::string_view message) {
+  std::string length;
+  put16(length, message.size());
+  Chain bytes;
+  bytes.append(length);
+  bytes.append(message);
+  return bytes;
+}
+
+std::optional<std::string_view> first_dns_message(std::string_view stream) {
+  if (stream.size() < 2) return std::nullopt;
+  const size_t size = ldns_read_uint16(stream.data());
+  return stream.size() < 2 + size ? std::nullopt : std::optional(stream.substr(2, size));
+}
+
 }  // namespace witan::wire

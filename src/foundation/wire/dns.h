@@ -10,6 +10,8 @@
 #include <string_view>
 #include <vector>
 
+#include "foundation/base/chain.h"
+
 namespace witan::wire {
 
 enum class DnsType : uint16_t {
@@ -55,6 +57,10 @@ struct DnsQuery {
 
 // Returns nothing for a message that must not be answered: a response, or less than a header.
 std::optional<DnsQuery> decode_dns_query(std::string_view message);
+
+// Over TCP, each message follows its length in two bytes. first_dns_message() returns nothing for an incomplete one.
+Chain frame_dns_message(std::string_view message);
+std::optional<std::string_view> first_dns_message(std::string_view stream);
 
 // An encoded record without its owner. TTLs are in seconds.
 struct DnsRecord {

@@ -1,5 +1,10 @@
 #include "foundation/wire/grpc_request_head.h"
 
+#include <nghttp2/nghttp2.h>
+
+#include <algorithm>
+#include <cstdint>
+
 namespace witan::wire {
 
 void GrpcRequestHead::clear() {
@@ -8,12 +13,16 @@ void GrpcRequestHead::clear() {
   metadata_lengths_.clear();
   metadata_.clear();
   size_ = 0;
+  fault_ = {};
+  pseudo_headers_ = 0;
+  has_regular_header_ = false;
 }
 
 bool GrpcRequestHead::add(std::string_view name, std::string_view value, size_t max_size) {
   constexpr size_t kOverhead = 32;  // of each header, by RFC 9113
   size_ += name.size() + value.size() + kOverhead;
   if (size_ > max_size) return false;
+  check(name, value);
   if (name == ":method") {
     method_ = value;
   } else if (name == ":path") {
@@ -31,6 +40,31 @@ bool GrpcRequestHead::add(std::string_view name, std::string_view value, size_t 
     metadata_lengths_.emplace_back(name.size(), value.size());
   }
   return true;
+}
+
+void GrpcRequestHead::check(std::string_view name, std::string_view value) {
+  static constexpr std::string_view kPseudoHeaders[] = {":method", ":scheme", ":path", ":authority"};
+  if (nghttp2_check_header_value(reinterpret_cast<const uint8_t*>(value.data()), value.size()) == 0) {
+    fault_ = "a header has a control character";
+  }
+  if (!name.starts_with(':')) {
+    has_regular_header_ = true;
+    const bool is_token = nghttp2_check_header_name(reinterpret_cast<const uint8_t*>(name.data()), name.size()) != 0;
+    if (!is_token) fault_ = "the name of a header has a capital letter or a forbidden character";
+    if (name == "connection") fault_ = "HTTP/2 forbids the header Connection";
+    return;
+  }
+  const auto* const known = std::ranges::find(kPseudoHeaders, name);
+  const unsigned bit = 1U << (known - kPseudoHeaders);
+  if (known == std::end(kPseudoHeaders) || (pseudo_headers_ & bit) != 0 || has_regular_header_) {
+    fault_ = "a pseudo-header is unknown, repeated, or follows another header";
+  }
+  pseudo_headers_ |= bit;
+}
+
+std::string_view GrpcRequestHead::fault() const {
+  if (!fault_.empty()) return fault_;
+  return method_.empty() || path_.empty() ? "the request has no method or no path" : "";
 }
 
 // RFC 9110 5.6.6: parameters follow a semicolon. gRPC puts the message encoding after a plus.

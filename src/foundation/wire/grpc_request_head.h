@@ -20,6 +20,9 @@ class GrpcRequestHead {
   // (RFC 9113 6.5.2). Then the header is dropped.
   bool add(std::string_view name, std::string_view value, size_t max_size);
 
+  // The reason why Go's server calls the complete headers malformed; empty if there is none. Go takes any text as the
+  // authority, and released clients of etcd send URLs and lists there.
+  std::string_view fault() const;
   // False for requests of browsers and probes.
   bool is_grpc() const;
   std::string_view method() const { return method_; }
@@ -32,6 +35,12 @@ class GrpcRequestHead {
   const Metadata& metadata();
 
  private:
+  // Sets fault_ if the header is malformed or out of place.
+  void check(std::string_view name, std::string_view value);
+
+  std::string_view fault_;
+  unsigned pseudo_headers_ = 0;  // one bit for each that was seen
+  bool has_regular_header_ = false;
   std::string method_;
   std::string path_;
   std::string authority_;

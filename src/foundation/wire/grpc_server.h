@@ -90,6 +90,9 @@ class GrpcHandler {
     (void)request;
     return PlainAnswer();
   }
+  // The connection has refused a request or a frame by itself. `why` has no text of the client. The handler must only
+  // log.
+  virtual void on_refused(std::string_view /*why*/) {}
   // The Date header of a plain answer that is sent now; empty: no such header.
   virtual std::string date() const { return {}; }
 };

@@ -45,6 +45,7 @@ struct GrpcServerConnection::Callbacks {
     if (frame->headers.cat != NGHTTP2_HCAT_REQUEST) return 0;  // gRPC clients send no trailers
     const bool fits =
         self.head_.add(text_of(name, name_size), text_of(value, value_size), self.options_.max_header_list);
+    if (!fits) self.handler_.on_refused("its headers are too large");
     return fits ? 0 : NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
   }
 
@@ -67,6 +68,11 @@ struct GrpcServerConnection::Callbacks {
       case NGHTTP2_PING: self.on_ping((frame->hd.flags & NGHTTP2_FLAG_ACK) != 0); break;
       default: break;
     }
+    return 0;
+  }
+
+  static int invalid_frame(nghttp2_session*, const nghttp2_frame*, int error, void* user) {
+    static_cast<Session*>(user)->handler_.on_refused(nghttp2_strerror(error));
     return 0;
   }
 
@@ -101,6 +107,7 @@ struct GrpcServerConnection::Callbacks {
       if (frame->goaway.opaque_data_len > 0) {
         self.close_reason_.append(": ").append(text_of(frame->goaway.opaque_data, frame->goaway.opaque_data_len));
       }
+      self.handler_.on_refused(self.close_reason_);
     }
     return 0;
   }
@@ -142,6 +149,7 @@ struct GrpcServerConnection::Callbacks {
     nghttp2_session_callbacks_set_on_begin_headers_callback(c, begin_headers);
     nghttp2_session_callbacks_set_on_header_callback(c, header);
     nghttp2_session_callbacks_set_on_frame_recv_callback(c, frame_received);
+    nghttp2_session_callbacks_set_on_invalid_frame_recv_callback(c, invalid_frame);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(c, data_chunk);
     nghttp2_session_callbacks_set_on_stream_close_callback(c, stream_closed);
     nghttp2_session_callbacks_set_on_frame_send_callback(c, frame_sent);
@@ -156,6 +164,7 @@ void GrpcServerConnection::Session::start_http2() {
   Callbacks::install(callbacks);
   nghttp2_option_set_no_auto_window_update(option, 1);
   nghttp2_option_set_no_closed_streams(option, 1);
+  nghttp2_option_set_no_http_messaging(option, 1);  // GrpcRequestHead applies the rules of Go instead
   // resets_ limits resets, because nghttp2's own limiter reads the system's clock.
   nghttp2_option_set_stream_reset_rate_limit(option, std::numeric_limits<uint32_t>::max(), 1);
   // A header block is read to its end even if it is too long, because the state of the header compression depends on

@@ -53,6 +53,10 @@ ServerStream* GrpcServerConnection::Session::find(StreamId id) const {
 
 void GrpcServerConnection::Session::on_request(StreamId id, bool end_stream) {
   if (terminated_) return;
+  if (const std::string_view fault = head_.fault(); !fault.empty()) {
+    nghttp2_submit_rst_stream(http2_, NGHTTP2_FLAG_NONE, id.value, NGHTTP2_PROTOCOL_ERROR);
+    return handler_.on_refused(fault);
+  }
   ServerStream& s = streams_.open(id, now_);
   nghttp2_session_set_stream_user_data(http2_, id.value, &s);
   if (!head_.is_grpc()) return on_plain_request(id, s, end_stream);
@@ -60,6 +64,8 @@ void GrpcServerConnection::Session::on_request(StreamId id, bool end_stream) {
   // The handler does not learn of a call that is refused because of its headers.
   Instant deadline = Instant::never();
   if (const std::optional<CallRefusal> refusal = refusal_of(head_, now_, deadline)) {
+    if (refusal->status != GrpcStatus::DeadlineExceeded)
+      handler_.on_refused("its grpc-timeout or grpc-encoding is unknown");
     return end_call(s, refusal->status, refusal->message);
   }
   streams_.set_deadline(s, deadline);
@@ -341,6 +347,7 @@ void GrpcServerConnection::Session::end_call(ServerStream& s, GrpcStatus status,
 }
 
 void GrpcServerConnection::Session::fail_call(ServerStream& s, GrpcStatus status, std::string_view message) {
+  if (status != GrpcStatus::DeadlineExceeded) handler_.on_refused(message);
   end_call(s, status, message);
   drop_input(s);
   report_cancel(s);

@@ -59,7 +59,10 @@ void GrpcServerConnection::Session::read_preface(std::string_view bytes) {
 
 void GrpcServerConnection::Session::begin_http1(std::string_view bytes) {
   // A TLS hello or random bytes: the client could not read a response.
-  if (bytes[0] < 'A' || bytes[0] > 'Z') return close_now("the client does not speak HTTP (TLS to a plain port?)");
+  if (bytes[0] < 'A' || bytes[0] > 'Z') {
+    close_now("the client does not speak HTTP (TLS to a plain port?)");
+    return handler_.on_refused(close_reason_);
+  }
   phase_ = Phase::Http1;
   http1_ = std::make_unique<Http1Server>(handler_, output_, options_, handshake_deadline_);
   http1_->on_bytes(now_, bytes);
@@ -76,7 +79,9 @@ void GrpcServerConnection::Session::read_http2(std::string_view bytes) {
   const ssize_t n = nghttp2_session_mem_recv(http2_, reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size());
   if (n == NGHTTP2_ERR_TOO_MANY_CONTINUATIONS) return terminate(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_continuations");
   // nghttp2 answers an invalid frame with a GOAWAY. If it returns an error, the session cannot continue.
-  if (n < 0) close_now(nghttp2_strerror(static_cast<int>(n)));
+  if (n >= 0) return;
+  close_now(nghttp2_strerror(static_cast<int>(n)));
+  handler_.on_refused(close_reason_);
 }
 
 bool GrpcServerConnection::Session::wants_read() const {
@@ -183,6 +188,7 @@ bool GrpcServerConnection::Session::wants_close() const {
 void GrpcServerConnection::Session::terminate(uint32_t error_code, std::string_view reason) {
   if (std::exchange(terminated_, true)) return;
   close_reason_ = reason;
+  handler_.on_refused(reason);
   submit_goaway(http2_, error_code, reason);
 }
 

@@ -31,6 +31,7 @@ void Http1Server::serve(Instant now) {
     deadline_ = Instant::never();
     if (input == Http1Decoder::Input::Bad) {
       request_ = {};
+      handler_.on_refused(http1_error_text(decoder_.error_status()));
       const int status = static_cast<int>(decoder_.error_status());
       return respond(now, {.status = status, .body = std::string(http1_error_text(decoder_.error_status())) + '\n'});
     }

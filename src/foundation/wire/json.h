@@ -118,6 +118,12 @@ class JsonWriter {
     return content == T{} ? *this : field(name, content);
   }
 
+  // Writes null for an empty list or map, as Go does for one that was never set.
+  template <class T>
+  JsonWriter& nullable(std::string_view name, const T& content) {
+    return content.empty() ? key(name).raw("null") : field(name, content);
+  }
+
   std::string take() { return std::exchange(text_, {}); }
 
  private:

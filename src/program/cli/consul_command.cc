@@ -145,6 +145,7 @@ constexpr ConsulCommand kConsulCommands[] = {
     {"intention list", "", "List the intentions.", "format=pretty|json", consul_intention_list},
     {"intention match", "NAME", "List the intentions of a destination or source, in the order of their precedence.",
      "destination source", consul_intention_match},
+    {"join", "ADDRESS...", "Make a client agent use these servers.", "", consul_join},
     {"keygen", "", "Print a new key for the setting encrypt.", "", consul_keygen},
     {"kv delete", "KEY", "Delete an entry, or all entries with a prefix.", "recurse cas modify-index=N",
      consul_kv_delete},

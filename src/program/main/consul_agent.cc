@@ -12,6 +12,7 @@
 
 #include <fmt/format.h>
 
+#include "foundation/os/disk.h"
 #include "foundation/os/input_file.h"
 #include "program/cli/consul_command.h"
 #include "program/cli/terminal.h"
@@ -79,7 +80,11 @@ Result<int> run_agent(std::span<const std::string> words, config::ConfigSources&
   config::Config& config = agent.member;
   TemporaryPath directory;
   if (config.data_dir.empty()) config.data_dir = directory.path = TRY(make_dev_directory(sources));
-  if (!agent.pid_file.empty()) TRY(write_pid_file(agent.pid_file));
+  if (!agent.pid_file.empty()) {
+    // The pid file may lie in Consul's data_dir. The start reports a directory that cannot be made.
+    for (const std::string& parent : config.replaced_dirs) (void)os::Disk().make_directory(parent);
+    TRY(write_pid_file(agent.pid_file));
+  }
   std::error_code ignored;
   const TemporaryPath pid_file{std::filesystem::is_regular_file(agent.pid_file, ignored) ? agent.pid_file : ""};
   std::signal(SIGHUP, SIG_IGN);  // Supervisors send this signal for a reload, which must not end the server.

@@ -5,7 +5,9 @@
 #include "program/migrate/zookeeper/directory.h"
 #include "program/migrate/zookeeper/make_store.h"
 #include "program/migrate/zookeeper/report.h"
+#include "program/server/existing_data.h"
 #include "program/server/node_options.h"
+#include "program/settings/zoo_reading.h"
 
 namespace witan::server {
 namespace {
@@ -19,6 +21,7 @@ Result<std::string> create_data_directory(const config::Config& target, const no
   const store::Revision revision = store->revision();
   const auto compare = [&](const store::Store& written) { return zookeeper::compare(written, imported); };
   const auto identity = TRY(node::create_cluster_from_state(node_options(target), context, std::move(store), compare));
+  TRY(config::mark_exact_reading(context.disk, target.data_dir));
   return fmt::format(
       "wrote {}: member {} of the new cluster {:x}, at zxid {:#x}; every node, list of ACLs and session was read back "
       "and compared\n",
@@ -46,6 +49,7 @@ Result<> import_zookeeper(const ImportZookeeper& options, const node::DiskContex
     return {};
   }
   const std::string result = TRY(create_data_directory(*options.target, context, imported));
+  TRY(supersede_export(context.disk, options.data_dir, options.target->data_dir));
   write(zookeeper::describe(imported) + result);
   return {};
 }

@@ -64,6 +64,7 @@ class AgentProcess {
       options.certificate_hosts = config_.tls.self_signed.front().hosts;
     }
     api::consul::Server::Parts parts{.prober = system_prober(loop_, log_), .log = log_};
+    parts.dialer = system_dialer(loop_);
     parts.process.reload = [this](auto done) { reloader_->reload(std::move(done)); };
     parts.process.leave = [this](auto done) { begin_to_stop(true, std::move(done)); };
     parts.process.measure = [this](auto done) { metrics_.gather(loop_, std::move(done)); };
@@ -75,7 +76,7 @@ class AgentProcess {
     TRY(listen_everywhere());
     reloader_.emplace(config_, std::bind_front(&agent::Agent::reconfigure, agent_.get()), log_);
     signals_.emplace(loop_, [this](int number) { on_signal(number); }, true);
-    if (own.address == "127.0.0.1" && !own.endpoints.front().is_loopback()) {
+    if (own.address == "127.0.0.1" && !own.endpoints.empty() && !own.endpoints.front().is_loopback()) {
       log_.warn("other machines cannot reach the services of this node at 127.0.0.1: set the address to advertise");
     }
     log_.info("ready to serve client requests: {}", fmt::join(served_, ", "));

@@ -7,6 +7,8 @@
 
 #include <fmt/format.h>
 
+#include "foundation/env/replace_file.h"
+#include "program/migrate/zookeeper/export.h"
 #include "program/migrate/zookeeper/files.h"
 
 namespace witan::server {
@@ -69,10 +71,38 @@ Result<> check_only_leftovers(env::Disk& disk, const std::string& folder) {
   return {};
 }
 
+// Empty if the files of ZooKeeper in `directory` come from no export.
+std::string export_mark_in(env::Disk& disk, const std::string& directory) {
+  for (const std::string& folder : {directory + "/version-2", directory}) {
+    for (const std::string& name : names_in(disk, folder)) {
+      if (name.starts_with(migrate::zookeeper::kExportMark)) return name;
+    }
+  }
+  return {};
+}
+
+// ZooKeeper may have acknowledged writes since the export.
+Result<> check_not_exported(const config::Config& config, env::Disk& disk) {
+  for (const std::string& directory : config.replaced_dirs) {
+    const std::string mark = export_mark_in(disk, directory);
+    if (mark.empty() || has_entry(disk, config.data_dir, mark)) continue;
+    return fail(Code::Exists,
+                fmt::format("the data has gone back to ZooKeeper in {0}, so {1} may be outdated: move {1} away and "
+                            "import again; or, if ZooKeeper has not run, move {0}/version-2 away",
+                            directory, config.data_dir));
+  }
+  return {};
+}
+
 }  // namespace
 
+Result<> supersede_export(env::Disk& disk, const std::string& zookeeper_dir, const std::string& data_dir) {
+  const std::string mark = export_mark_in(disk, zookeeper_dir);
+  return mark.empty() ? Result<>() : env::replace_file(disk, data_dir, data_dir + '/' + mark, "");
+}
+
 Result<> check_existing_data(const config::Config& config, env::Disk& disk) {
-  if (has_entry(disk, config.data_dir, "identity")) return {};
+  if (has_entry(disk, config.data_dir, "identity")) return check_not_exported(config, disk);
   // A joining member gets the data of its cluster.
   if (!config.join_existing) {
     TRY(check_other_data(disk, config.data_dir, config.data_dir));

@@ -86,7 +86,9 @@ node::Options node_options(const config::Config& config) {
   out.snapshot_bytes = config.snapshot_bytes;
   // Each API has its own limit for requests. The node's limit is higher, because a command may need some bytes more
   // than its request.
-  const uint64_t largest = std::max(config.max_request_bytes, config.zookeeper.max_packet);
+  // A command of the registry has a value twice: in its comparison and in its put.
+  const uint64_t of_consul = 2 * std::max(config.consul.options.max_value_bytes, config.consul.options.max_txn_bytes);
+  const uint64_t largest = std::max({config.max_request_bytes, config.zookeeper.max_packet, of_consul});
   out.max_request_bytes = largest + largest / 8 + (64u << 10);
   out.slow_request = config.slow_request;
   out.auto_compaction = config.auto_compaction;

@@ -54,6 +54,7 @@
 #include "program/server/token_exchange.h"
 #include "program/server/version.h"
 #include "program/server/zookeeper_info.h"
+#include "program/settings/zoo_reading.h"
 
 namespace witan::server {
 namespace {
@@ -226,6 +227,14 @@ int MemberProcess::run(const BackupReader& read_backup) {
     if (listen && !listen->host.contains('/')) os::wait_for_own_name(*listen, log_);
   }
   if (const auto opened = open_node(read_backup); !opened) return fail_with(opened.error());
+  for (const std::string& directory : config_.replaced_dirs) {
+    if (const auto noted = supersede_export(disk_, directory, config_.data_dir); !noted)
+      return fail_with(noted.error());
+  }
+  if (config_.zookeeper.file && !config_.zookeeper.reads_loosely) {
+    if (const auto marked = config::mark_exact_reading(disk_, config_.data_dir); !marked)
+      return fail_with(marked.error());
+  }
   if (!node_) return 0;
   signals_.emplace(loop_, [this](int number) { on_signal(number); }, Reloader::takes_hangup(config_, supervisor_));
   loop_.post([this] {

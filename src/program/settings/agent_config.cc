@@ -134,7 +134,7 @@ Result<> complete_agent_config(Config& config, const ConfigSources& sources) {
 }
 
 Result<> check_client_agent(Config& config) {
-  if (config.client_agent->endpoints.empty()) {
+  if (config.client_agent->endpoints.empty() && !config.client_agent->peer_ports) {
     return fail(Code::Invalid, "--endpoints is required: name the members, such as 10.0.0.1:2379,10.0.0.2:2379");
   }
   ConsulConfig& consul = config.consul;

@@ -9,6 +9,7 @@
 #include "api/zookeeper/path.h"
 #include "foundation/base/digest.h"
 #include "program/settings/cluster_settings.h"
+#include "program/settings/consul_serving.h"
 #include "program/settings/tls_settings.h"
 
 namespace witan::config {
@@ -426,6 +427,8 @@ constexpr Setting kSettings[] = {
      [](Config& c, std::string_view t) {
        return store_parsed(parse_number(t, 0, 4096), c.consul.options.dns.a_record_limit);
      }},
+    {"dns-recursors", "ADDRESSES", "DNS servers for other domains, as IP or IP:PORT with commas (default: none)",
+     [](Config& c, std::string_view t) { return set_recursors(c.consul.options.dns, t); }},
     {"dns-token", "SECRET", "token with which DNS reads while access control is on (default: --consul-default-token)",
      [](Config& c, std::string_view t) { return set_filled_text(c.consul.options.acl.dns_token, t); }},
     {"consul-default-token", "SECRET", "token for requests of Consul's clients that have none (default: none)",

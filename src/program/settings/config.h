@@ -66,6 +66,7 @@ struct ZooKeeperConfig {
   std::vector<std::string> sasl_super;                       // SASL users with all permissions
   bool sasl_ids = false;                                     // ACLs may have the scheme sasl
   std::optional<api::zookeeper::KerberosSettings> kerberos;  // replaces `sasl_users`
+  bool reads_loosely = false;                                // see program/settings/zoo_reading.h
   std::string krb5_file;                                     // empty: that of the system
   std::string x509_super;
   std::vector<std::string> required_schemes;

@@ -11,8 +11,10 @@
 #include "foundation/base/json.h"
 #include "program/settings/address_template.h"
 #include "program/settings/agent_config.h"
+#include "program/settings/consul_rights.h"
 #include "program/settings/consul_settings.h"
 #include "program/settings/definitions_file.h"
+#include "services/discovery/host_or_address.h"
 
 namespace witan::config {
 namespace {
@@ -37,6 +39,7 @@ constexpr AgentFlag kAgentFlags[] = {
     {"node-meta=KEY:VALUE", R"("node_meta":{$})"},
     {"datacenter=NAME", R"("datacenter":$)"},
     {"alt-domain=NAME", R"("alt_domain":$)"},
+    {"recursor=ADDRESS", R"("recursors":[$])"},
     {"domain=NAME", R"("domain":$)"},
     {"client=HOST", R"("client_addr":$)"},
     {"http-port=PORT", R"("ports":{"http":#})"},
@@ -68,7 +71,7 @@ constexpr AgentFlag kAgentFlags[] = {
 constexpr std::string_view kOtherAgentFlags =
     "auto-reload-config disable-host-node-id disable-keyring-file grpc-port= grpc-tls-port= "
     "log-file= log-rotate-bytes= log-rotate-duration= log-rotate-max-files= protocol= "
-    "raft-protocol= recursor= rejoin "
+    "raft-protocol= rejoin "
     "retry-interval= retry-interval-wan= retry-max= retry-max-wan= "
     "syslog ui ui-content-path= ui-dir=";
 
@@ -137,18 +140,6 @@ Result<AgentSettings> read_agent_settings(const GoFlags& flags, const ConfigSour
 
 constexpr size_t kMaxAgentAddresses = 256;  // in one text
 
-// Parses "host", "host:port", "::1", "[::1]" or "[::1]:port".
-Result<env::Address> agent_address(const std::string& text, uint16_t default_port) {
-  if (text.empty() || text.find_first_of("{=/ ") != std::string::npos) {
-    return fail(
-        Code::Invalid,
-        fmt::format("'{}' is not an IP address or a host name; cloud discovery and Unix sockets are not supported",
-                    text));
-  }
-  if (text.contains("]:") || std::ranges::count(text, ':') == 1) return env::parse_address(text);
-  return env::Address{text.starts_with('[') ? text.substr(1, text.size() - 2) : text, default_port};
-}
-
 // Expands the templates of a setting, and splits it at spaces. The result is not empty and has no duplicates.
 Result<std::vector<env::Address>> agent_addresses(const std::string& where, const std::string& text, uint16_t port,
                                                   const ConfigSources& sources) {
@@ -157,7 +148,7 @@ Result<std::vector<env::Address>> agent_addresses(const std::string& where, cons
   if (!expanded) return invalid("in the template, " + expanded.error());
   std::vector<env::Address> out;
   for (const std::string_view word : words_in(trimmed(*expanded))) {
-    const Result<env::Address> address = agent_address(std::string(word), port);
+    const Result<env::Address> address = discovery::parse_host_or_address(std::string(word), port);
     if (!address) return invalid(address.error().message);
     if (std::ranges::find(out, *address) == out.end()) out.push_back(*address);
     if (out.size() > kMaxAgentAddresses)
@@ -298,7 +289,8 @@ Result<> apply_client_agent(Config& config, const AgentSettings& agent, const Co
                 agent.where(agent.bootstrap ? "bootstrap" : "bootstrap_expect") + " is only for servers: add -server");
   const AgentServers servers = TRY(joined_servers(agent, sources));
   if (servers.empty()) {
-    return fail(Code::Invalid, "a client agent needs the address of a server: use -retry-join, or -server or -dev");
+    config.warnings.emplace_back(
+        "there is no retry_join, so this client agent needs -retry-join or `consul join` once");
   }
   config.peer_advertise = TRY(own_agent_address(agent, servers, sources));
   config.client_agent = ClientAgentConfig{.endpoints = addresses_of(servers),
@@ -452,6 +444,7 @@ Result<Config> config_of_agent(AgentSettings agent, bool is_dev, const ConfigSou
   if (!agent.server && !agent.wan_join.empty()) agent.without_effect.insert("retry_join_wan");
   config.data_dir.clear();
   if (!is_dev) TRY(refusals.note(apply_agent_data_dir(config, agent)));
+  if (!is_dev) adopt_persisted_tokens(config, agent, sources);
   TRY(apply_environment(config, sources));
   TRY(read_named_files(config, sources));
   TRY(refusals.note(apply_agent_tls(config, agent, sources)));
@@ -462,6 +455,7 @@ Result<Config> config_of_agent(AgentSettings agent, bool is_dev, const ConfigSou
   TRY(refusals.note(config.client_agent ? check_client_agent(config) : check(config)));
   TRY(refusals.note(check_agent_scripts(config, agent)));
   TRY(refusals.note(check_acl_datacenter(config, agent)));
+  TRY(refusals.note(compare_rights_with_consul(config, agent)));
   TRY(refusals.note(check_agent_exposure(config, agent)));
   if (is_dev && !agent.data_dir.empty()) agent.without_effect.insert("data_dir");
   if (!config.cluster_key_file.empty() || config.tls.peers.is_required() || config.tls.peers.is_guest())
@@ -505,12 +499,7 @@ Result<AgentConfig> read_agent_config(const GoFlags& flags, const ConfigSources&
 
 Result<std::vector<std::string>> validate_agent_files(const GoFlags& flags, const ConfigSources& sources) {
   AgentSettings agent = TRY(read_agent_settings(flags, sources));
-  // The join addresses are often flags of the service's unit, which this command does not see.
-  const bool lacks_servers = !agent.server && agent.join.empty();
-  if (lacks_servers) agent.join.push_back({.text = "localhost"});
-  std::vector<std::string> warnings = TRY(config_of_agent(std::move(agent), false, sources)).warnings;
-  if (lacks_servers) warnings.emplace_back("the files have no retry_join, so this client agent needs -retry-join");
-  return warnings;
+  return TRY(config_of_agent(std::move(agent), false, sources)).warnings;
 }
 
 }  // namespace witan::config

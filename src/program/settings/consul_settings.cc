@@ -8,6 +8,7 @@
 
 #include "foundation/wire/json.h"
 #include "program/settings/consul_acl.h"
+#include "program/settings/consul_serving.h"
 #include "program/settings/go_flags.h"
 #include "services/discovery/proxies.h"
 #include "services/mesh/config_entries.h"
@@ -29,6 +30,7 @@ constexpr std::string_view kTlsDetails = "use_auto_cert tls_prefer_server_cipher
 
 // These keys promise a protection that Witan does not give.
 constexpr AgentKeys kAgentSecurityKeys[] = {
+    {"", "serf_lan_allowed_cidrs serf_wan_allowed_cidrs"},
     {"audit", "enabled"},
     {"auto_config", "enabled authorization"},
 
@@ -44,10 +46,10 @@ constexpr AgentKeys kAgentKeysWithoutEffect[] = {
      "disable_http_unprintable_char_filter disable_keyring_file disable_remote_exec disable_update_check "
      "discard_check_output discovery_max_stale enable_agent_tls_for_checks enable_central_service_config "
      "enable_debug enable_syslog encrypt_verify_incoming encrypt_verify_outgoing experiments gossip_lan gossip_wan "
-     "license_path limits locality log_file log_rotate_bytes log_rotate_duration "
+     "license_path locality log_file log_rotate_bytes log_rotate_duration "
      "log_rotate_max_files max_query_time partition peering performance "
      "primary_gateways protocol raft_boltdb raft_logstore raft_protocol raft_snapshot_interval "
-     "raft_snapshot_threshold raft_trailing_logs reconnect_timeout reconnect_timeout_wan recursors "
+     "raft_snapshot_threshold raft_trailing_logs reconnect_timeout reconnect_timeout_wan "
      "rejoin_after_leave reporting retry_interval retry_interval_wan retry_max retry_max_wan rpc "
      "segment segments server_name server_rejoin_age_max "
      "syslog_facility tagged_addresses telemetry translate_wan_addrs ui ui_config ui_content_path ui_dir "
@@ -66,9 +68,9 @@ constexpr AgentKeys kAgentKeysWithoutEffect[] = {
      "test_ca_leaf_root_change_spread"},
     {"dns_config",
      "allow_stale cache_max_age disable_compression enable_additional_node_meta_txt max_stale "
-     "prefer_namespace recursor_strategy recursor_timeout use_cache"},
+     "prefer_namespace recursor_strategy use_cache"},
     {"dns_config.soa", "expire refresh retry"},
-    {"http_config", "max_header_bytes response_headers use_cache"},
+    {"http_config", "max_header_bytes use_cache"},
     {"ports", "grpc grpc_tls expose_min_port expose_max_port proxy_min_port proxy_max_port"},
     {"tls.defaults", kTlsDetails},
     {"tls.grpc", kTlsKeys},
@@ -207,6 +209,7 @@ Result<> refuse_security_keys(const AgentSettings& settings, std::string_view js
 void merge_partly_used_blocks(AgentSettings& settings, std::string_view json) {
   const wire::JsonDocument document(json);
   const wire::Json root = document.root();
+  merge_serving_keys(settings, root);
   merge_value(settings.ui, root["ui"]);
   merge_value(settings.ui, root["ui_config"]["enabled"]);
   for (const auto& [name, value] : root["ui_config"].fields()) {
@@ -238,6 +241,10 @@ Result<> merge_agent_json(AgentSettings& settings, std::string_view json) {
   merge_value(settings.options.mesh.signs, root["connect"]["enabled"]);
   merge_value(settings.acl_datacenter, root["acl_datacenter"]);
   merge_partly_used_blocks(settings, json);
+  root.ignore({"recursors", "limits"});
+  root["dns_config"].ignore({"recursor_timeout"});
+  root["http_config"].ignore({"response_headers"});
+  merge_value(settings.intention_policy, root["default_intention_policy"]);
   merge_addresses(settings, root);
   settings.tls.merge(root);
   merge_registry_options(settings.options, root);

@@ -59,6 +59,7 @@ struct AgentSettings {
 
   bool ui = true;
   std::string acl_datacenter;
+  std::string intention_policy;  // default_intention_policy
   bool script_checks = false;
   bool local_script_checks = false;
   discovery::Options options;

@@ -25,6 +25,12 @@ Result<> read_consul_definitions(Config& config, const ConfigSources& sources) {
 }  // namespace
 
 Result<> apply_environment(Config& config, const ConfigSources& sources, std::span<const Setting> known) {
+  const auto either = [&](const char* capitals, const char* small) {
+    const std::string preferred = sources.environment(capitals).value_or("");
+    return preferred.empty() ? sources.environment(small).value_or("") : preferred;
+  };
+  config.consul.options.proxies = {either("HTTP_PROXY", "http_proxy"), either("HTTPS_PROXY", "https_proxy"),
+                                   either("NO_PROXY", "no_proxy")};
   for (const Setting& setting : known) {
     const std::string variable = environment_name(setting.name);
     const std::optional<std::string> text = sources.environment(variable);

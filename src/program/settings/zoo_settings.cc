@@ -11,6 +11,7 @@
 #include "foundation/wire/url.h"
 #include "program/settings/ignored_zoo_settings.h"
 #include "program/settings/values.h"
+#include "program/settings/zoo_reading.h"
 
 namespace witan::config {
 namespace {
@@ -299,6 +300,8 @@ Result<> apply_zoo_setting(ZooSettings& settings, const WrittenSetting& written)
   const auto refuse = [&](std::string_view why) {
     return fail(Code::Invalid, fmt::format("{}: {}: {}", written.where, written.name, why));
   };
+  const bool counts = counts_in_reading(settings.config, written);
+  if (!counts) return {};
   const bool is_quorum_switch = written.name.starts_with("quorum.auth.") && written.name.ends_with("Sasl");
   if (is_quorum_switch && parse_bool(written.value).value_or(true)) {
     settings.config.zookeeper.quorum_sasl = fmt::format("{}: {}", written.where, written.name);

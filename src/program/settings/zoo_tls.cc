@@ -74,7 +74,7 @@ Result<std::string> ZooTls::password(const std::string& store, ReadFile& read_fi
 Result<os::CertificateFiles> ZooTls::stores(const std::string& prefix, bool needs_trust, ReadFile& read_file,
                                             os::TlsUse use) const {
   TRY(refuse_check(prefix + "context.supplier.class", ""));
-  os::CertificateFiles files;
+  os::CertificateFiles files{.rules = os::CertificateRules::Java};
   files.certificate = files.key = text(prefix + "keyStore.location");
   if (files.key.empty() && use == os::TlsUse::Server)
     return fail(Code::Invalid, fmt::format("TLS needs {}keyStore.location", prefix));

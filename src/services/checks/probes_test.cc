@@ -22,6 +22,11 @@ struct ManualDialer final : env::Dialer {
     Done done;
   };
 
+  std::unique_ptr<env::Operation> send_datagram(const env::Address&, std::string_view,
+                                                std::function<void(Result<std::string>)>) override {
+    ADD_FAILURE() << "no probe uses UDP";
+    return nullptr;
+  }
   std::unique_ptr<env::Operation> dial(env::Address address, std::optional<env::DialTls> tls, Done done) override {
     auto made = std::make_unique<Dial>();
     made->owner = this;

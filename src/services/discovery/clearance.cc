@@ -13,6 +13,7 @@ namespace {
 using auth::Resource;
 
 bool znode_allows(const View::Acls& acls, std::string_view key, const Clearance& clearance, uint32_t permission) {
+  if (clearance.manages_acls()) return true;
   const auto found = acls.find(key);
   const std::string_view principal = clearance.subject;
   return found == acls.end() || store::allows(found->second, {&principal, principal.empty() ? 0U : 1U}, permission);
@@ -22,7 +23,9 @@ Error denial_of(std::string_view subject, const auth::Need& need) {
   constexpr std::array<std::string_view, auth::kResources> kResources = {
       "key", "key", "service", "node", "session", "event", "agent", "operator", "acl", "query", "intention"};
   constexpr std::array<std::string_view, 3> kVerbs = {"read", "list", "write"};
-  std::string right = fmt::format("lacks permission '{}:{}'", kResources[static_cast<size_t>(need.resource)],
+  const bool is_mesh = need.resource == Resource::Operator && need.name == auth::kMeshName;
+  std::string right = fmt::format("lacks permission '{}:{}'",
+                                  is_mesh ? auth::kMeshName : kResources[static_cast<size_t>(need.resource)],
                                   kVerbs[static_cast<size_t>(need.verb)]);
   if (need.resource != Resource::Operator && need.resource != Resource::Acl) right += " on " + json_string(need.name);
   if (const std::string_view user = auth::user_of(subject); !user.empty()) {
@@ -69,6 +72,7 @@ Result<> Clearance::check(const auth::Need& need, const View& view) const {
 
 bool EntryFilter::shows(std::string_view key) const {
   if (!clearance_.limited()) return true;
+  if (clearance_.manages_acls()) return clearance_.may_read(Resource::Entry, key.substr(root_size_));
   return (clearance_.may_read(Resource::Entry, key.substr(root_size_)) || clearance_.may_read(Resource::Key, key)) &&
          znode_allows(acls_, key, clearance_, store::perm::kRead);
 }

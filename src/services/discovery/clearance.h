@@ -23,7 +23,9 @@ struct Clearance {
   static Clearance none() { return {std::make_shared<const auth::Rights>(auth::Rights::compile({}, {}, false)), ""}; }
 
   bool enforced() const { return rights != nullptr; }
-  bool limited() const { return enforced() && !rights->is_root(); }
+  bool limited() const { return enforced() && !rights->is_unlimited(); }
+  // A caller that may write ACLs is limited only by its explicit denials.
+  bool manages_acls() const { return !enforced() || rights->is_root(); }
   // Equal for callers that get equal answers; empty while access control is off.
   std::string digest() const;
   bool sees_the_same(const Clearance& other) const;

@@ -200,6 +200,11 @@ class FilterParser {
   std::string error_;
 };
 
+// The selectors of binding rules name the claims of a login.
+bool is_claim(std::span<const std::string> path) {
+  return path.size() == 2 && (path.front() == "value" || path.front() == "list");
+}
+
 // True if a result may lack the last name of `path`: a key of a map, or a field that is omitted when it is empty.
 bool may_be_missing(std::span<const std::string> path) {
   constexpr std::string_view kOptional[] = {"Meta",     "TaggedAddresses", "Proxy", "Connect",   "Definition",
@@ -207,8 +212,8 @@ bool may_be_missing(std::span<const std::string> path) {
   const auto is_optional = [&](std::string_view name) {
     return std::ranges::any_of(kOptional, [&](std::string_view end) { return name.ends_with(end); });
   };
-  if (path.size() > 1 && path.front() == "Tags") return true;                                // a map for members
-  if (path.size() == 2 && (path.front() == "value" || path.front() == "list")) return true;  // claims of a login
+  if (path.size() > 1 && path.front() == "Tags") return true;  // a map for members
+  if (is_claim(path)) return true;
   return std::ranges::any_of(path, is_optional) && (path.size() > 1 || !path.back().ends_with("Meta"));
 }
 
@@ -284,7 +289,7 @@ class FilterRun {
 
   static bool test_missing(const FilterExpression& e) {
     const bool is_zero =
-        e.kind == Term::Equals &&
+        e.kind == Term::Equals && !is_claim(e.selector) &&
         (e.value.empty() || ((e.value == "false" || e.value == "0") && is_omitted_if_zero(e.selector)));
     return (is_zero || e.kind == Term::Empty || e.kind == Term::Nil || e.kind == Term::All) != e.negated;
   }

@@ -55,6 +55,7 @@ class LiveView final : private node::ChangeListener {
   // Calls `done` when the view contains every write that was acknowledged before this call. The calls of one turn share
   // one request to the leader. Errors: there is no leader, or the view is not rebuilt within kRequestTimeout.
   void sync(Function<void(Result<>)> done);
+  void adopt_changes(const View& past) { view_->adopt_changes(past); }
   // Calls on_key() for each key below registry::kRoot, in slices.
   void rescan();
 

@@ -12,13 +12,14 @@
 
 #include "foundation/base/time.h"
 #include "foundation/env/memory_budget.h"
+#include "services/discovery/proxy_choice.h"
 #include "services/registry/records.h"
 
 namespace witan::discovery {
 
 // The release of Consul whose behaviour this API follows. Clients choose features by this number.
 inline constexpr std::string_view kConsulVersion = "1.21.4";
-// The limit of a KV value and of a transaction, in bytes.
+// The default limit of the body of a request, in bytes.
 inline constexpr size_t kMaxBody = 512 << 10;
 // The longest time that a request waits for a leader or for the view, or retries after conflicts.
 inline constexpr Duration kRequestTimeout = seconds(7);
@@ -33,6 +34,8 @@ struct DnsOptions {
   Duration negative_ttl{};                      // of answers without records
   size_t udp_answer_limit = 3;                  // records in a UDP answer without EDNS
   size_t a_record_limit = 0;                    // addresses of a service in any answer; 0: no limit
+  std::vector<env::Address> recursors{};   // IP addresses that answer for other domains, in the order of preference
+  Duration recursor_timeout = seconds(2);  // for each of them
 };
 
 // The entries that the files of a process define for its node.
@@ -90,10 +93,14 @@ struct Options {
   AclOptions acl;
   MeshOptions mesh;
   Duration min_session_ttl = seconds(10);
-  bool pretty = false;               // all JSON is indented, as with `consul agent -dev`
-  size_t max_connections = 100'000;  // further HTTP connections are closed at once
-  env::MemoryBudget memory;          // above its limit, large answers get status 429
-  size_t max_topics = 100'000;       // whose last change the view remembers
+  bool pretty = false;                   // all JSON is indented, as with `consul agent -dev`
+  size_t max_connections = 100'000;      // further HTTP connections are closed at once
+  env::MemoryBudget memory;              // above its limit, large answers get status 429
+  size_t max_topics = 100'000;           // whose last change the view remembers
+  size_t max_value_bytes = kMaxBody;     // of a KV entry
+  size_t max_txn_bytes = kMaxBody;       // of the body of a transaction
+  registry::TextMap response_headers{};  // of every HTTP answer to a client
+  ProxyVariables proxies{};              // for the keys of auth methods
 
   // The member writes these fields to registry::kSettings at its start. A field that is not set keeps its value.
   std::optional<std::string> kv_root;

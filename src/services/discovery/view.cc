@@ -101,6 +101,23 @@ void View::advance(store::Revision revision) {
   if (last_change_.size() > options_.max_topics) forget_old_topics();
 }
 
+void View::adopt_changes(const View& past) {
+  if (past.revision_ < horizon_ || past.horizon_ >= horizon_) return;
+  const auto note = [this](const std::string& topic, store::Revision revision) {
+    store::Revision& last = last_change_[topic];
+    last = std::max(last, revision);
+  };
+  for (const auto& [topic, revision] : past.last_change_) note(topic, revision);
+  // The history has no changes of the membership. Only a server of `consul agent` has a key that changes with it.
+  if (!options_.own_node || past.last_change_.contains(topic_of(registry::Subject::Nodes))) {
+    for (const auto subject : {registry::Subject::Nodes, registry::Subject::Checks}) note(topic_of(subject), horizon_);
+    for (const auto subject : {registry::Subject::Service, registry::Subject::Health})
+      note(topic_of(subject, registry::kMemberService), horizon_);
+  }
+  horizon_ = past.horizon_;
+  if (last_change_.size() > options_.max_topics) forget_old_topics();
+}
+
 void View::touch(std::string topic) {
   if (!ready()) return;
   last_change_[topic] = revision_ + 1;

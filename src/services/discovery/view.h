@@ -57,6 +57,9 @@ class View {
   void set_seal(CheckSeal seal);
   // Declares the view complete up to `revision`. After the first call, changes count as those of the next revision.
   void advance(store::Revision revision);
+  // Lowers the horizon to that of `past`, a view that has followed the history. Has no effect unless `past` has reached
+  // the horizon of this view.
+  void adopt_changes(const View& past);
   // Returns the topics that changed since the last call.
   std::set<std::string> take_changed() { return std::exchange(changed_, {}); }
 
@@ -66,6 +69,8 @@ class View {
   store::Revision revision() const { return revision_; }
   // True if one of `topics` changed after `revision`, or if the view is too young to know.
   bool changed_after(const store::KeyRange& topics, store::Revision revision) const;
+  // The view knows all changes after this revision.
+  store::Revision horizon() const { return horizon_; }
 
   const Options& options() const { return options_; }
   const Membership& membership() const { return membership_; }

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "core/serving/request_metrics.h"
+#include "foundation/wire/dns_relay.h"
 
 namespace witan::dns {
 namespace {
@@ -66,18 +67,12 @@ class DnsServer::Connection final : private env::ConnectionHandler {
   }
 
   std::optional<std::string_view> next_query() const {
-    const std::string_view rest = std::string_view(input_).substr(consumed_);
-    if (rest.size() < 2) return std::nullopt;
-    const size_t size = size_t{static_cast<uint8_t>(rest[0])} << 8 | static_cast<uint8_t>(rest[1]);
-    return rest.size() < 2 + size ? std::nullopt : std::optional(rest.substr(2, size));
+    return wire::first_dns_message(std::string_view(input_).substr(consumed_));
   }
 
   void send(std::string_view response) {
     if (response.empty()) return close();
-    Chain bytes;
-    bytes.append(std::string{static_cast<char>(response.size() >> 8), static_cast<char>(response.size())});
-    bytes.append(response);
-    socket_->write(std::move(bytes));
+    socket_->write(wire::frame_dns_message(response));
     restart_timer();
   }
 
@@ -107,8 +102,9 @@ class DnsServer::Connection final : private env::ConnectionHandler {
   Guard guard_;
 };
 
-DnsServer::DnsServer(env::Loop& loop, Answerer& answerer)
-    : loop_(loop), answerer_(answerer), connections_(loop, kMaxConnections) {}
+DnsServer::DnsServer(env::Loop& loop, Answerer& answerer, Logger log)
+    : loop_(loop), answerer_(answerer), refusals_(std::move(log), "the DNS port"), connections_(loop, kMaxConnections) {
+}
 
 DnsServer::~DnsServer() = default;
 
@@ -123,7 +119,10 @@ std::string DnsServer::answer(std::string_view message, DnsTransport transport, 
       send(later);
     });
   });
-  if (!deferred) times_.add(loop_.now() - begun);
+  if (deferred) return response;
+  times_.add(loop_.now() - begun);
+  if (response.empty() || wire::dns_code_of(response) == wire::DnsCode::FormErr)
+    refusals_.add_request(loop_.now(), "a client", "it is no well-formed query");
   return response;
 }
 
@@ -136,7 +135,9 @@ void DnsServer::serve(std::unique_ptr<env::DatagramSocket> socket) {
 }
 
 void DnsServer::accept(std::unique_ptr<env::Connection> connection) {
-  if (!connections_.refusal().empty()) return;
+  if (connections_.stopping()) return;
+  if (const std::string_view why = connections_.refusal(); !why.empty())
+    return refusals_.add(loop_.now(), connection->peer().remote, why);
   connections_.add([&](uint32_t id) { return std::make_unique<Connection>(*this, id, std::move(connection)); }).start();
 }
 

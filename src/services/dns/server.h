@@ -7,6 +7,7 @@
 #include "core/serving/connection_table.h"
 #include "core/serving/front_end.h"
 #include "foundation/base/guard.h"
+#include "foundation/base/refusal_log.h"
 #include "foundation/env/datagram_socket.h"
 #include "foundation/env/timer.h"
 #include "services/dns/resolver.h"
@@ -30,7 +31,7 @@ class DnsServer final : public api::FrontEnd {
   static constexpr Duration kIdleTimeout = seconds(10);
 
   // `loop` and `answerer` must outlive the server.
-  DnsServer(env::Loop& loop, Answerer& answerer);
+  DnsServer(env::Loop& loop, Answerer& answerer, Logger log = {});
   ~DnsServer() override;
 
   // Adds a socket.
@@ -47,6 +48,7 @@ class DnsServer final : public api::FrontEnd {
 
   env::Loop& loop_;
   Answerer& answerer_;
+  RefusalLog refusals_;
   uint64_t queries_ = 0;
   env::DurationHistogram times_;
   std::vector<std::unique_ptr<env::DatagramSocket>> udp_;

@@ -58,7 +58,8 @@ Result<Reply> put_policy(const AclCall& call, auth::Change& change) {
   TRY(check_record_id(call, in, "ID"));
   TRY(document.check());
   TRY(check_record_name("Policy", policy.name, kMaxPolicyName));
-  if (const auto other = policy_with_name(call.tables, policy.name); other && other->id != policy.id) {
+  if (const auto other = policy_with_name(call.tables, policy.name);
+      other && other->name == policy.name && other->id != policy.id) {
     return fail(Code::Invalid,
                 fmt::format("Invalid Policy: A Policy with Name {} already exists", json_string(policy.name)));
   }

@@ -17,7 +17,7 @@ constexpr Duration kRepairPause = seconds(1);
 int rank_of_rights(const std::vector<auth::Rule>& rules, auth::Resource resource) {
   int rank = 0;
   for (const auth::Rule& rule : rules) {
-    if (rule.resource != resource) continue;
+    if (rule.resource != resource || rule.name == auth::kMeshName) continue;
     if (rule.level == auth::Rule::Level::Deny) return 0;
     rank = std::max(rank, rule.level == auth::Rule::Level::Write ? 2 : 1);
   }

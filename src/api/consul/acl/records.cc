@@ -5,6 +5,7 @@
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/escaping.h>
+#include <absl/strings/match.h>
 #include <fmt/format.h>
 
 #include "api/consul/acl/templates.h"
@@ -43,6 +44,13 @@ std::optional<auth::Policy> policy_with(const auth::Tables& tables, std::string 
   return found == builtin.end() ? std::nullopt : std::optional(*found);
 }
 
+// Null unless exactly one record has the name in any case.
+template <class Record>
+const Record* only_namesake(const std::vector<Record>& records, std::string Record::* field, std::string_view name) {
+  const auto fits = [&](const Record& one) { return absl::EqualsIgnoreCase(one.*field, {name.data(), name.size()}); };
+  return std::ranges::count_if(records, fits) == 1 ? &*std::ranges::find_if(records, fits) : nullptr;
+}
+
 }  // namespace
 
 Result<auth::Identity> make_identity(const AclCall& call, std::string_view noun, std::string name,
@@ -72,7 +80,21 @@ std::optional<auth::Policy> policy_with_id(const auth::Tables& tables, std::stri
 }
 
 std::optional<auth::Policy> policy_with_name(const auth::Tables& tables, std::string_view name) {
-  return policy_with(tables, &auth::Policy::name, name);
+  if (auto exact = policy_with(tables, &auth::Policy::name, name)) return exact;
+  if (const auth::Policy* const similar = only_namesake(tables.policies, &auth::Policy::name, name))
+    return policy_with_id(tables, similar->id);
+  return policy_with({}, &auth::Policy::name, absl::AsciiStrToLower(std::string(name)));
+}
+
+const auth::Role* role_with_name(const auth::Tables& tables, std::string_view name) {
+  if (const auth::Role* const exact = tables.role(name)) return exact;
+  const auth::Role* const similar = only_namesake(tables.roles, &auth::Role::name, name);
+  return similar != nullptr && similar->name != auth::kRoot ? similar : nullptr;
+}
+
+const auth::LoginRecord* method_with_name(const auth::Tables& tables, std::string_view name) {
+  const auth::LoginRecord* const exact = tables.method(name);
+  return exact != nullptr ? exact : only_namesake(tables.methods, &auth::LoginRecord::id, name);
 }
 
 const auth::Role* role_with_id(const auth::Tables& tables, std::string_view id) {
@@ -113,6 +135,7 @@ Result<auth::Links> read_links(const AclCall& call, const wire::Json& in) {
   for (const wire::Json one : in["TemplatedPolicies"].items()) {
     auth::TemplateLink link = TRY(link_template(call, one["TemplateName"].text(),
                                                 one["TemplateVariables"]["Name"].text(), one["Datacenters"].texts()));
+    keep_spelling(link, spelling_in(one["TemplateVariables"]));
     if (std::ranges::count(links.templates, link) == 0) links.templates.push_back(std::move(link));
   }
   for (const wire::Json link : in["Policies"].items()) {
@@ -159,7 +182,8 @@ void write_links(wire::JsonWriter& out, const auth::Tables& tables, const auth::
   add_list("NodeIdentities");
   for (const auth::TemplateLink& link : links.templates) {
     list.open('{').field("TemplateName", link.name);
-    if (!link.subject.name.empty()) list.key("TemplateVariables").open('{').field("Name", link.subject.name).close('}');
+    if (!link.subject.name.empty())
+      list.key("TemplateVariables").open('{').field(spelling_of(link), link.subject.name).close('}');
     list.optional("Datacenters", link.subject.datacenters).close('}');
   }
   add_list("TemplatedPolicies");

@@ -15,7 +15,13 @@ namespace witan::api::consul {
 std::vector<auth::Policy> builtin_policies();
 // Both also find the built-in policies. The results are without `rules`.
 std::optional<auth::Policy> policy_with_id(const auth::Tables& tables, std::string_view id);
+
+// As in Consul, these three ignore the case of a name. But several stored names may differ only in case, and each of
+// these is then found only by its own spelling. So is the role root.
 std::optional<auth::Policy> policy_with_name(const auth::Tables& tables, std::string_view name);
+const auth::Role* role_with_name(const auth::Tables& tables, std::string_view name);
+const auth::LoginRecord* method_with_name(const auth::Tables& tables, std::string_view name);
+
 // Null if there is none.
 const auth::Role* role_with_id(const auth::Tables& tables, std::string_view id);
 

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "api/consul/acl/records.h"
+#include "api/consul/federation/copied_roles.h"
 #include "foundation/base/json.h"
 
 namespace witan::api::consul {
@@ -55,7 +56,7 @@ Result<Reply> list_roles(const AclCall& call) {
 Result<Reply> get_role(const AclCall& call) {
   const std::string& wanted = call.request.argument;
   const bool by_name = call.request.target.path.starts_with("/v1/acl/role/name/");
-  const auth::Role* const role = by_name ? call.tables.role(wanted) : role_with_id(call.tables, wanted);
+  const auth::Role* const role = by_name ? role_with_name(call.tables, wanted) : role_with_id(call.tables, wanted);
   if (role == nullptr) return fail(Code::NotFound, "Requested role does not exist: ACL not found");
   return json_reply(role_json(call.tables, *role));
 }
@@ -69,6 +70,8 @@ Result<Reply> put_role(const AclCall& call, auth::Change& change) {
   role.name = in["Name"].text();
   role.description = in["Description"].text();
   role.links = TRY(read_links(call, in));
+  // Secondary datacenters copy a role of this API also while the role is empty.
+  if (!is_copied(role) && (before == nullptr || is_copied(*before))) role.links.policies.emplace_back(kCopiedRoleMark);
   role.modified = change.next_revision();
   TRY(check_record_id(call, in, "ID"));
   TRY(document.check());

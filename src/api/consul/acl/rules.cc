@@ -27,10 +27,18 @@ struct RuleKind {
 };
 
 constexpr RuleKind kRuleKinds[] = {
-    {"key", Resource::Entry, true},       {"service", Resource::Service, true}, {"node", Resource::Node, true},
-    {"session", Resource::Session, true}, {"event", Resource::Event, true},     {"agent", Resource::Agent, true},
-    {"query", Resource::Query, true},     {"acl", Resource::Acl, false},        {"operator", Resource::Operator, false},
-    {"keyring", std::nullopt, false},     {"mesh", std::nullopt, false},        {"peering", std::nullopt, false},
+    {"key", Resource::Entry, true},
+    {"service", Resource::Service, true},
+    {"node", Resource::Node, true},
+    {"session", Resource::Session, true},
+    {"event", Resource::Event, true},
+    {"agent", Resource::Agent, true},
+    {"query", Resource::Query, true},
+    {"acl", Resource::Acl, false},
+    {"operator", Resource::Operator, false},
+    {"keyring", std::nullopt, false},
+    {auth::kMeshName, Resource::Operator, false},
+    {"peering", std::nullopt, false},
 };
 
 Error rule_error(const HclValue& at, std::string_view what) {
@@ -140,7 +148,9 @@ Result<std::vector<Rule>> rules_of_document(const HclValue& root) {
   for (const RuleKind& kind : kRuleKinds) {
     if (kind.has_names) continue;
     const MaybeLevel line = TRY(level_of_rule(last_line_named(root, kind.name), kind));
-    if (kind.resource && line && line->merges) rules.push_back({*kind.resource, "", true, line->level});
+    if (!kind.resource || !line || !line->merges) continue;
+    const bool is_mesh = kind.name == auth::kMeshName;
+    rules.push_back({*kind.resource, is_mesh ? std::string(kind.name) : "", !is_mesh, line->level});
   }
   return rules;
 }

@@ -2,6 +2,7 @@
 
 #include <absl/strings/str_replace.h>
 #include <fmt/format.h>
+#include <algorithm>
 #include <utility>
 #include <vector>
 #include "api/consul/acl/records.h"
@@ -74,6 +75,21 @@ Result<auth::TemplateLink> link_template(const AclCall& call, std::string_view n
   }
   link.rules = TRY(parse_rules(chosen.filled(link.subject.name)));
   return link;
+}
+
+std::string_view spelling_in(const wire::Json& variables) {
+  const auto is_small = [](const auto& field) { return field.first == "name"; };
+  return std::ranges::any_of(variables.fields(), is_small) ? "name" : "Name";
+}
+
+// The spelling is stored as a rule for Resource::Key. Every release reads such a rule, and none obeys it.
+void keep_spelling(auth::TemplateLink& link, std::string_view spelling) {
+  if (spelling != spelling_of(link)) link.rules.push_back({auth::Resource::Key, std::string(spelling)});
+}
+
+std::string_view spelling_of(const auth::TemplateLink& link) {
+  const auto kept = std::ranges::find(link.rules, auth::Resource::Key, &auth::Rule::resource);
+  return kept == link.rules.end() ? std::string_view("Name") : kept->name;
 }
 
 Result<Reply> list_templates(const AclCall& /*call*/) {

@@ -11,4 +11,10 @@ namespace witan::api::consul {
 Result<auth::TemplateLink> link_template(const AclCall& call, std::string_view name, std::string variable,
                                          wire::Texts datacenters);
 
+// The only variable of a template is "name" or "Name". Clients compare their requests with the answers, so an answer
+// has the spelling of the request.
+std::string_view spelling_in(const wire::Json& variables);
+void keep_spelling(auth::TemplateLink& link, std::string_view spelling);
+std::string_view spelling_of(const auth::TemplateLink& link);
+
 }  // namespace witan::api::consul

@@ -105,7 +105,7 @@ Result<std::vector<std::string>> roles_of_token(const AclCall& call, const wire:
   for (const wire::Json link : in["Roles"].items()) {
     const std::string id = link["ID"].text();
     const std::string name = link["Name"].text();
-    const auth::Role* const role = id.empty() ? call.tables.role(name) : role_with_id(call.tables, id);
+    const auth::Role* const role = id.empty() ? role_with_name(call.tables, name) : role_with_id(call.tables, id);
     if (role == nullptr) {
       return fail(Code::Invalid, fmt::format("No such ACL role with {} {:.200}", id.empty() ? "name" : "ID",
                                              json_string(id.empty() ? name : id)));
@@ -204,7 +204,7 @@ Result<Reply> list_tokens(const AclCall& call) {
     if (is_wanted(token)) tokens.emplace_back(tables, &token);
   }
   return list_reply(std::move(tokens), "",
-                    [tables, with_secret = !call.request.clearance.limited()](const auto& token) {
+                    [tables, with_secret = call.request.clearance.manages_acls()](const auto& token) {
                       return token_json(*tables, *token, with_secret);
                     });
 }
@@ -212,7 +212,7 @@ Result<Reply> list_tokens(const AclCall& call) {
 Result<Reply> get_token(const AclCall& call) {
   if (call.request.target.get("expanded") == "true") return fail(Code::Invalid, "Witan does not support ?expanded");
   const auth::Token token = TRY(token_with_accessor(call, call.request.argument));
-  return json_reply(token_json(call.tables, token, !call.request.clearance.limited()));
+  return json_reply(token_json(call.tables, token, call.request.clearance.manages_acls()));
 }
 
 // The secret of the default token is not the caller's to know.

@@ -20,7 +20,7 @@ std::pair<std::string_view, std::string_view> kind_and_name(const Request& reque
 void demand_entry(Demand& demand, auth::Verb verb, std::string_view kind, std::string_view name) {
   if (kind == mesh::kServiceIntentions) return demand.use_intentions(verb, name);
   if (kind == mesh::kServiceDefaults) return demand.add(auth::Resource::Service, verb, name);
-  if (verb == auth::Verb::Write) demand.add(auth::Resource::Operator, verb);
+  if (verb == auth::Verb::Write) demand.add(auth::Resource::Operator, verb, auth::kMeshName);
 }
 
 bool may_read_entry(const Clearance& clearance, const mesh::ConfigEntry& entry) {

@@ -53,7 +53,8 @@ Result<Intention> named_pair(const Request& request) {
 Result<Intention> addressed_intention(const Request& request, const View& view) {
   const bool is_exact = request.target.path == kExactPath;
   const Intention pair = is_exact ? TRY(named_pair(request)) : Intention();
-  if (!is_exact && !discovery::is_uuid(request.argument)) return no_intention();
+  if (!is_exact && !discovery::is_uuid(request.argument))
+    return fail(Code::Invalid, "failed intention lookup: the ID is no UUID");
   const Intentions candidates =
       TRY(is_exact ? intentions_to(view, pair.destination) : intentions_with(view, {request.argument}));
   const auto found = std::ranges::find_if(candidates, [&](const Intention& one) {

@@ -10,7 +10,7 @@ namespace witan::api::consul {
 
 // Only the primary datacenter gives links to a role. A role without links was made here, by etcd's API.
 inline bool is_copied(const auth::Role& role) { return role.links != auth::Links(); }
-// The only link of a copied role that has lost all links in the primary datacenter. No policy has this id.
+// The only link of a copied role that is empty in the primary datacenter. No policy has this id.
 inline constexpr std::string_view kCopiedRoleMark = "copied";
 
 // Returns the change after which each copied role has its name of the primary datacenter, the deleted ones are gone,

@@ -49,8 +49,10 @@ Result<MappedClaims> map_claims(const AuthMethod& method, std::string_view claim
     const std::optional<wire::Json> value = find_claim(document.root(), claim);
     if (!value) continue;
     out.key(name).open('[');
-    for (const wire::Json item : value->is_list() ? value->items() : std::vector{*value})
-      out.value(TRY(scalar_of_claim(item, claim)));
+    for (const wire::Json item : value->is_list() ? value->items() : std::vector{*value}) {
+      const std::string text = TRY(scalar_of_claim(item, claim));
+      if (!text.empty()) out.value(text);  // as in Consul
+    }
     out.close(']');
   }
   mapped.json = out.close('}').close('}').take();
@@ -83,7 +85,9 @@ void add_bound(std::vector<T>& list, T item) {
 Result<> bind_rule(const AclCall& call, const BindingRule& rule, const wire::TextMap& variables, auth::Token& token) {
   if (rule.type == "templated-policy") {
     const std::string variable = TRY(fill_bind_name(rule.variable, variables));
-    add_bound(token.links.templates, TRY(link_template(call, rule.name, variable, {})));
+    auth::TemplateLink link = TRY(link_template(call, rule.name, variable, {}));
+    keep_spelling(link, rule.spelling);
+    add_bound(token.links.templates, std::move(link));
     return {};
   }
   const std::string name = TRY(fill_bind_name(rule.name, variables));
@@ -93,7 +97,8 @@ Result<> bind_rule(const AclCall& call, const BindingRule& rule, const wire::Tex
     add_bound(token.links.nodes, TRY(make_identity(call, "Node", name, {call.options.datacenter})));
   } else if (rule.type == "role") {
     TRY(check_record_name("Role", name, kMaxBoundName));
-    if (name != auth::kRoot && call.tables.role(name) != nullptr) add_bound(token.roles, name);
+    const auth::Role* const role = role_with_name(call.tables, name);
+    if (role != nullptr && role->name != auth::kRoot) add_bound(token.roles, role->name);
   } else if (rule.type == "policy") {
     TRY(check_record_name("Policy", name, kMaxBoundName));
     if (const auto policy = policy_with_name(call.tables, name)) add_bound(token.links.policies, policy->id);
@@ -123,14 +128,14 @@ Result<bool> selects(const BindingRule& rule, const AuthMethod& method, const Ma
 }  // namespace
 
 BindingRule read_binding_rule(const wire::Json& in) {
-  return {in["Description"].text(), in["Selector"].text(), in["BindType"].text(), in["BindName"].text(),
-          in["BindVars"]["Name"].text()};
+  return {in["Description"].text(), in["Selector"].text(),         in["BindType"].text(),
+          in["BindName"].text(),    in["BindVars"]["Name"].text(), spelling_in(in["BindVars"])};
 }
 
 void write_binding_rule(wire::JsonWriter& out, const BindingRule& rule) {
   out.field("Description", rule.description).field("Selector", rule.selector);
   out.field("BindType", rule.type).field("BindName", rule.name);
-  if (!rule.variable.empty()) out.key("BindVars").open('{').field("Name", rule.variable).close('}');
+  if (!rule.variable.empty()) out.key("BindVars").open('{').field(rule.spelling, rule.variable).close('}');
 }
 
 Result<> check_binding_rule(const AclCall& call, const BindingRule& rule, const AuthMethod& method) {

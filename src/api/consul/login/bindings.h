@@ -10,10 +10,11 @@ namespace witan::api::consul {
 
 struct BindingRule {
   std::string description;
-  std::string selector;  // a discovery::Filter on `value.NAME` and `list.NAME`; empty: every login
-  std::string type;      // service, node, role, policy or templated-policy
-  std::string name;      // this field and the next may contain ${value.NAME}
-  std::string variable;  // of a templated policy
+  std::string selector;       // a discovery::Filter on `value.NAME` and `list.NAME`; empty: every login
+  std::string type;           // service, node, role, policy or templated-policy
+  std::string name;           // this field and the next may contain ${value.NAME}
+  std::string variable;       // of a templated policy
+  std::string_view spelling;  // of the name of that variable
 };
 
 // Both use the fields of the API, which are also the stored ones.

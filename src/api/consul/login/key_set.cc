@@ -2,6 +2,7 @@
 
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
+#include <algorithm>
 #include <utility>
 #include "core/auth/public_keys.h"
 
@@ -53,6 +54,12 @@ bool KeySet::add(std::string id, std::string pem) {
   if (key.signers.empty()) return false;
   keys_.push_back(std::move(key));
   return true;
+}
+
+void KeySet::keep_algorithms(const wire::Texts& algorithms) {
+  for (Key& key : keys_) {
+    std::erase_if(key.signers, [&](const auto& signer) { return std::ranges::count(algorithms, signer.first) == 0; });
+  }
 }
 
 bool KeySet::verifies(const Jwt& jwt) {

@@ -22,6 +22,7 @@ class KeySet {
   // Reads a JSON Web Key Set (RFC 7517), and omits the keys that cannot verify. Error: Invalid.
   static Result<KeySet> of_jwks(std::string_view json);
 
+  void keep_algorithms(const wire::Texts& algorithms);
   bool verifies(const Jwt& jwt);
 
  private:

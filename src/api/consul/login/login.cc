@@ -36,7 +36,7 @@ Result<LoginAttempt> read_login(const Request& request, const auth::Tables& tabl
   const std::string bearer = in["BearerToken"].text();
   const wire::TextMap meta = in["Meta"].text_map();
   TRY(document.check());
-  const auth::LoginRecord* const method = tables.method(name);
+  const auth::LoginRecord* const method = method_with_name(tables, name);
   if (method == nullptr) return fail(Code::Refused, fmt::format("there is no auth method {:.200}", json_string(name)));
   LoginAttempt login{.method = *method};
   login.jwt = TRY(parse_jwt(bearer));

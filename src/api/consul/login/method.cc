@@ -25,8 +25,11 @@ void read_leeway(Duration& into, const wire::Json& value) {
   }
 }
 
+// Consul takes one text in the place of a list.
+wire::Texts one_or_more(const wire::Json& value) { return value.is_text() ? wire::Texts{value.text()} : value.texts(); }
+
 Result<> read_key_source(AuthMethod& method, const wire::Json& in) {
-  method.public_keys = in["JWTValidationPubKeys"].texts();
+  method.public_keys = one_or_more(in["JWTValidationPubKeys"]);
   const KeyServer direct{in["JWKSURL"].text(), false, in["JWKSCACert"].text()};
   const KeyServer issuer{in["OIDCDiscoveryURL"].text(), true, in["OIDCDiscoveryCACert"].text()};
   if (std::ranges::count(std::array{method.public_keys.empty(), direct.url.empty(), issuer.url.empty()}, false) != 1) {
@@ -58,11 +61,11 @@ Result<> read_method_config(AuthMethod& method) {
   TRY(read_key_source(method, in));
   method.value_mappings = TRY(read_mappings(in, "ClaimMappings"));
   method.list_mappings = TRY(read_mappings(in, "ListClaimMappings"));
-  method.rules = {.issuer = in["BoundIssuer"].text(), .audiences = in["BoundAudiences"].texts()};
+  method.rules = {.issuer = in["BoundIssuer"].text(), .audiences = one_or_more(in["BoundAudiences"])};
   read_leeway(method.rules.clock_skew, in["ClockSkewLeeway"]);
   read_leeway(method.rules.assumed_lifetime, in["ExpirationLeeway"]);
   read_leeway(method.rules.assumed_age, in["NotBeforeLeeway"]);
-  method.algorithms = in["JWTSupportedAlgs"].texts();
+  method.algorithms = one_or_more(in["JWTSupportedAlgs"]);
   for (const std::string& algorithm : method.algorithms) {
     if (std::ranges::count(kJwtAlgorithms, algorithm) > 0) continue;
     return fail(Code::Invalid, fmt::format("JWTSupportedAlgs: expected some of {}", fmt::join(kJwtAlgorithms, ", ")));
@@ -70,7 +73,7 @@ Result<> read_method_config(AuthMethod& method) {
   if (method.key_server.is_issuer) {
     method.rules.is_openid = true;
     method.rules.issuer = method.key_server.url;
-    if (method.algorithms.empty()) method.algorithms = {"RS256"};
+    method.key_server.chooses_algorithms = method.algorithms.empty();
   }
   if (method.algorithms.empty()) method.algorithms.assign(std::begin(kJwtAlgorithms), std::end(kJwtAlgorithms));
   return document.check();

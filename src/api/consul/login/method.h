@@ -9,9 +9,10 @@ namespace witan::api::consul {
 
 // The place from which the keys of a method are fetched.
 struct KeyServer {
-  std::string url;          // empty: the method has its keys
-  bool is_issuer = false;   // `url` is an issuer of OpenID Connect, which names the URL of its keys
-  std::string authorities;  // in PEM; empty: those of the system
+  std::string url;                  // empty: the method has its keys
+  bool is_issuer = false;           // `url` is an issuer of OpenID Connect, which names the URL of its keys
+  std::string authorities;          // in PEM; empty: those of the system
+  bool chooses_algorithms = false;  // only the algorithms that the issuer announces count, or else RS256
 
   friend bool operator==(const KeyServer&, const KeyServer&) = default;
 };

@@ -46,7 +46,7 @@ Result<Reply> list_methods(const AclCall& call) {
 }
 
 Result<Reply> get_method(const AclCall& call) {
-  const auth::LoginRecord* const record = call.tables.method(call.request.argument);
+  const auth::LoginRecord* const record = method_with_name(call.tables, call.request.argument);
   if (record == nullptr) return fail(Code::NotFound, "Requested auth method does not exist: ACL not found");
   return json_reply(TRY(method_json(*record, true)));
 }
@@ -71,8 +71,9 @@ Result<Reply> put_method(const AclCall& call, auth::Change& change) {
 }
 
 Result<Reply> delete_method(const AclCall& call, auth::Change& change) {
-  const std::string& name = call.request.argument;
-  if (call.tables.method(name) == nullptr) return fail(Code::NotFound, "Cannot find auth method to delete");
+  const auth::LoginRecord* const method = method_with_name(call.tables, call.request.argument);
+  if (method == nullptr) return fail(Code::NotFound, "Cannot find auth method to delete");
+  const std::string& name = method->id;
   change.removed_methods.push_back(name);
   for (const auth::LoginRecord& rule : call.tables.bindings) {
     if (rule.method == name) change.removed_bindings.push_back(rule.id);
@@ -112,9 +113,11 @@ Result<Reply> put_binding(const AclCall& call, auth::Change& change) {
 
   const auto invalid = [](const std::string& why) { return fail(Code::Invalid, "Invalid Binding Rule: " + why); };
   if (before != nullptr && record.method.empty()) record.method = before->method;
-  if (before != nullptr && record.method != before->method) return invalid("its AuthMethod cannot change");
-  const auth::LoginRecord* const stored = call.tables.method(record.method);
+  if (before != nullptr && method_with_name(call.tables, record.method) != call.tables.method(before->method))
+    return invalid("its AuthMethod cannot change");
+  const auth::LoginRecord* const stored = method_with_name(call.tables, record.method);
   if (stored == nullptr) return invalid(fmt::format("there is no auth method {:.200}", json_string(record.method)));
+  record.method = stored->id;
   const AuthMethod method = TRY(parse_auth_method(stored->definition));
   if (const Result<> valid = check_binding_rule(call, rule, method); !valid) return invalid(valid.error().message);
 

@@ -30,7 +30,9 @@ Result<> Verifiers::update(Verifier& verifier, const auth::LoginRecord& record) 
   if (verifier.fetched_keys) verifier.fetched_keys->refuse_all(method_has_changed());
   verifier.fetched_keys.reset();
   if (server.url.empty() || dialer_ == nullptr) return {};
-  const auto fetch = [this, server](KeysFetched done) { return fetch_keys(loop_, *dialer_, server, std::move(done)); };
+  const auto fetch = [this, server](KeysFetched done) {
+    return fetch_keys(loop_, *dialer_, server, proxies_, std::move(done));
+  };
   verifier.fetched_keys.emplace(loop_, fetch, record.id, log_);
   return {};
 }

@@ -13,9 +13,11 @@ namespace witan::api::consul {
 
 class Verifiers {
  public:
-  // `loop` and `access` must outlive this object. Without a dialer, a method needs keys of its own.
-  Verifiers(env::Loop& loop, const AccessControl& access, std::unique_ptr<env::Dialer> dialer, Logger log)
-      : loop_(loop), access_(access), dialer_(std::move(dialer)), log_(std::move(log)), timer_(loop) {}
+  // `loop`, `access` and `dialer` must outlive this object. Without a dialer, a method needs keys of its own.
+  Verifiers(env::Loop& loop, const AccessControl& access, env::Dialer* dialer, discovery::ProxyVariables proxies,
+            Logger log)
+      : loop_(loop), access_(access), dialer_(dialer), proxies_(std::move(proxies)), log_(std::move(log)),
+        timer_(loop) {}
 
   // Checks the claims and the signature. `done` may run within this call. Errors: those of KeyCache::Done.
   void verify(const auth::LoginRecord& method, Jwt jwt, KeyCache::Done done);
@@ -35,7 +37,8 @@ class Verifiers {
 
   env::Loop& loop_;
   const AccessControl& access_;
-  const std::unique_ptr<env::Dialer> dialer_;
+  env::Dialer* const dialer_;
+  const discovery::ProxyVariables proxies_;
   const Logger log_;
   std::map<std::string, std::unique_ptr<Verifier>> by_name_;
   env::Timer timer_;

@@ -9,6 +9,7 @@
 
 #include "api/consul/members/leader.h"
 #include "api/consul/members/member_monitor.h"
+#include "api/consul/members/server_ports.h"
 #include "api/consul/members/server_report.h"
 #include "foundation/base/json.h"
 
@@ -137,9 +138,16 @@ void remove_named_peer(const Request& request, Context& context, const std::vect
   const bool by_id = request.target.has("id");
   const std::string_view field = by_id ? "id" : "address";
   const std::string_view wanted = request.target.get(field);
-  const auto found = std::ranges::find_if(contacts, [&](const Contact& one) {
+  auto found = std::ranges::find_if(contacts, [&](const Contact& one) {
     return by_id ? has_server_id(context, one.member, wanted) : listed_address(one.member) == wanted;
   });
+  const auto has_server_address = [&](const Contact& one) {
+    const std::string host = env::parse_address(listed_address(one.member)).value_or(env::Address()).host;
+    return env::Address{host, server_port_of(context.live.view(), one.member.name)}.text() == wanted;
+  };
+  if (found == contacts.end() && !by_id && std::ranges::count_if(contacts, has_server_address) == 1) {
+    found = std::ranges::find_if(contacts, has_server_address);
+  }
   if (found == contacts.end()) {
     return respond(
         fail(Code::Refused, fmt::format("{} {} was not found in the Raft configuration", field, json_string(wanted))));

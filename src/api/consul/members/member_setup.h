@@ -20,6 +20,7 @@ struct MemberSetup {
   std::optional<env::Address> address;
   env::Address address_if_alone;  // the listed address while the cluster has one member; requires `address`
   std::vector<Founder> founders;  // of the cluster; empty if this member has joined it later
+  uint16_t server_port = 0;       // ports.server; 0: the member is no server of `consul agent`
 };
 
 }  // namespace witan::api::consul

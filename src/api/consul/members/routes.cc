@@ -11,6 +11,7 @@
 #include "api/consul/members/server_report.h"
 #include "foundation/base/json.h"
 #include "foundation/wire/json.h"
+#include "services/discovery/host_or_address.h"
 
 namespace witan::api::consul {
 namespace {
@@ -119,9 +120,17 @@ void server_report(const Request&, Context& context, Respond respond) {
   respond(json_reply(encode_report(report)));
 }
 
-Result<Reply> no_gossip(const Request&, const View& view) {
-  if (!view.options().own_node) return members_are_fixed();
-  return text_reply(403, "Endpoint is blocked by agent configuration: start the new agent with -retry-join");
+void join_cluster(const Request& request, Context& context, Respond respond) {
+  constexpr uint16_t kGossipPort = 8301;
+  if (!context.live.view().options().own_node) return respond(members_are_fixed());
+  if (!context.process.join || request.target.has("wan")) {
+    return respond(text_reply(403, "Endpoint is blocked by agent configuration: start the new agent with -retry-join"));
+  }
+  const Result<env::Address> server = discovery::parse_host_or_address(request.argument, kGossipPort);
+  if (!server) return respond(server.error());
+  context.process.join(*server, [respond = std::move(respond)](const Result<>& joined) mutable {
+    joined ? respond(empty_reply()) : respond(joined.error());
+  });
 }
 
 constexpr Route kMemberRoutes[] = {
@@ -131,7 +140,7 @@ constexpr Route kMemberRoutes[] = {
     {.method = "GET", .path = "/v1/operator/autopilot/health", .call = autopilot_health},
     {"GET", "/v1/operator/autopilot/configuration", autopilot_configuration},
     {"PUT", "/v1/operator/autopilot/configuration", fixed_autopilot},
-    {"PUT", "/v1/agent/join/", no_gossip},
+    {.method = "PUT", .path = "/v1/agent/join/", .call = join_cluster, .local = true},
     {.method = "PUT", .path = "/v1/agent/leave", .call = leave_cluster, .local = true},
     {.method = "PUT", .path = "/v1/agent/force-leave/", .missing = "Missing node name", .call = force_leave},
     {.method = "GET", .path = kServerReportPath, .call = server_report, .internal = true},

@@ -92,7 +92,6 @@ Result<PreparedQuery> rendered(PreparedQuery query, std::string_view name) {
 Result<> check_query(const PreparedQuery& query) {
   const QuerySelection& selection = query.selection;
   if (selection.service.empty()) return fail(Code::Invalid, "Must provide a Service name to query");
-  if (discovery::is_uuid(query.name)) return fail(Code::Invalid, "the Name of a query must not look like an ID");
   if (!query.dns_ttl.empty() && !wire::parse_duration(query.dns_ttl)) {
     return fail(Code::Invalid, fmt::format("Bad DNS TTL {}", json_string(query.dns_ttl)));
   }
@@ -150,19 +149,31 @@ Result<PreparedQuery> first_query(const View& view, std::string_view prefix, std
   return no_query();
 }
 
+void write_as_written(wire::JsonWriter& out, const QuerySelection& selection, std::string_view name,
+                      const auto& content) {
+  std::ranges::count(selection.written_fields, name) > 0 ? out.field(name, content) : out.nullable(name, content);
+}
+
 }  // namespace
 
 QuerySelection read_selection(wire::Json in) {
-  return {in["Service"].text(), in["Connect"].flag(),      in["OnlyPassing"].flag(),    in["IgnoreCheckIDs"].texts(),
-          in["Tags"].texts(),   in["NodeMeta"].text_map(), in["ServiceMeta"].text_map()};
+  QuerySelection selection{in["Service"].text(),         in["Connect"].flag(), in["OnlyPassing"].flag(),
+                           in["IgnoreCheckIDs"].texts(), in["Tags"].texts(),   in["NodeMeta"].text_map(),
+                           in["ServiceMeta"].text_map()};
+  for (const char* const name : {"IgnoreCheckIDs", "Tags", "NodeMeta", "ServiceMeta"}) {
+    if (in[name]) selection.written_fields.emplace_back(name);
+  }
+  if (in["Failover"]["Datacenters"]) selection.written_fields.emplace_back("Datacenters");
+  return selection;
 }
 
 void write_selection(wire::JsonWriter& out, const QuerySelection& selection) {
   out.field("Service", selection.service).field("OnlyPassing", selection.only_passing);
-  out.field("IgnoreCheckIDs", selection.ignored_checks)
-      .field("Tags", selection.tags)
-      .field("NodeMeta", selection.node_meta);
-  out.field("ServiceMeta", selection.service_meta).field("Connect", selection.connect);
+  write_as_written(out, selection, "IgnoreCheckIDs", selection.ignored_checks);
+  write_as_written(out, selection, "Tags", selection.tags);
+  write_as_written(out, selection, "NodeMeta", selection.node_meta);
+  write_as_written(out, selection, "ServiceMeta", selection.service_meta);
+  out.field("Connect", selection.connect);
 }
 
 Result<PreparedQuery> parse_query(std::string_view json) {
@@ -177,8 +188,9 @@ std::string query_json(const PreparedQuery& query, std::string_view token) {
   out.key("Template").open('{').field("Type", query.is_template ? kTemplateType : "").field("Regexp", query.pattern);
   out.field("RemoveEmptyTags", query.removes_empty_tags).close('}').key("Service").open('{');
   write_selection(out, query.selection);
-  out.key("Failover").open('{').field("NearestN", query.nearest).field("Datacenters", query.datacenters).close('}');
-  out.field("Near", query.near).close('}').key("DNS").open('{').field("TTL", query.dns_ttl).close('}');
+  out.key("Failover").open('{').field("NearestN", query.nearest);
+  write_as_written(out, query.selection, "Datacenters", query.datacenters);
+  out.close('}').field("Near", query.near).close('}').key("DNS").open('{').field("TTL", query.dns_ttl).close('}');
   if (!query.source.key.empty())
     out.field("CreateIndex", query.source.created).field("ModifyIndex", query.source.modified);
   return out.close('}').take();

@@ -20,6 +20,7 @@ struct QuerySelection {
   wire::Texts tags;  // "!tag" excludes
   wire::TextMap node_meta;
   wire::TextMap service_meta;
+  wire::Texts written_fields{};  // the lists and maps that were not null; the others are null in answers, too
 };
 // Both use the fields of the object Service in Consul's API.
 QuerySelection read_selection(wire::Json in);

@@ -37,7 +37,7 @@ Result<Reply> list_queries(const Request& request, const View& view) {
         {std::string(key.view()), version->create_revision.value, version->mod_revision.value}, version->value);
     if (!query || (!query->session.empty() && all.find(session_key(query->session)) == all.end())) return std::string();
     const bool is_visible =
-        is_governed(*query) ? clearance.may_read(auth::Resource::Query, query->name) : !clearance.limited();
+        is_governed(*query) ? clearance.may_read(auth::Resource::Query, query->name) : clearance.manages_acls();
     return is_visible ? shown_query(*query) : "";
   };
   return collection_reply(rows, "", std::move(json));
@@ -104,6 +104,8 @@ Result<std::string> accessor_for(const PreparedQuery& query, const PreparedQuery
 // Also deletes the queries whose sessions have ended, to free their names and their room.
 Result<> make_room(Draft& draft, const PreparedQuery& query) {
   const View& view = draft.view();
+  if (query_with_id(view, query.name))
+    return fail(Code::Refused, fmt::format("name {} aliases an existing query ID", json_string(query.name)));
   const auto is_dead = [&](const std::string& key) {
     const Result<PreparedQuery> other = decode_query({key}, cell_of(view.find(key)).value);
     return !other || has_ended(view, *other);

@@ -89,6 +89,7 @@ Result<> acquire_keys(KerberosSettings settings, GssKeys& keys) {
 
 struct KerberosService {
   GssKeys keys;
+  GssKeys all_keys;  // of every principal in the keytab
   ShortNames names;
 };
 
@@ -114,8 +115,17 @@ class GssExchange final : public KerberosExchange {
   Result<SaslStep> accept_ticket(gss_buffer_desc& ticket) {
     GssName client;
     GssBuffer proof;
-    TRY(call_gss(gss_accept_sec_context, &context_.handle, service_->keys.handle, &ticket, nullptr, &client.handle,
-                 nullptr, &proof.handle, nullptr, nullptr, nullptr));
+    const auto accept_with = [&](const GssKeys& keys) {
+      return call_gss(gss_accept_sec_context, &context_.handle, keys.handle, &ticket, nullptr, &client.handle, nullptr,
+                      &proof.handle, nullptr, nullptr, nullptr);
+    };
+    if (const Result<> accepted = accept_with(service_->keys); !accepted) {
+      // Java also tries a key with another version number. MIT's library does so only without a principal.
+      (void)call_gss(gss_release_buffer, &proof.handle);
+      (void)call_gss(release_gss_context, &context_.handle);
+      const Result<> again = accept_with(service_->all_keys);
+      if (!again || !is_for_this_service().value_or(false)) return accepted.error();
+    }
     GssBuffer name;
     TRY(call_gss(gss_display_name, client.handle, &name.handle, nullptr));
     principal_ = bytes_in(name);
@@ -123,6 +133,18 @@ class GssExchange final : public KerberosExchange {
     if (proof.handle.length == 0) return offer_layer();
     awaited_ = Awaited::Acknowledgement;
     return SaslStep{.token = bytes_in(proof)};
+  }
+
+  // True if the key that has opened the ticket belongs to the principal of the server.
+  Result<bool> is_for_this_service() const {
+    GssName own;
+    GssName used;
+    int is_equal = 0;
+    TRY(call_gss(gss_inquire_cred, service_->keys.handle, &own.handle, nullptr, nullptr, nullptr));
+    TRY(call_gss(gss_inquire_context, context_.handle, nullptr, &used.handle, nullptr, nullptr, nullptr, nullptr,
+                 nullptr));
+    TRY(call_gss(gss_compare_name, own.handle, used.handle, &is_equal));
+    return is_equal != 0;
   }
 
   Result<SaslStep> offer_layer() {
@@ -163,6 +185,8 @@ Result<KerberosAcceptor> open_kerberos(KerberosSettings settings) {
                             "file with `klist -k`",
                             settings.keytab, settings.principal, acquired.error().message));
   }
+  settings.principal.clear();
+  TRY(acquire_keys(settings, service->all_keys));
   return KerberosAcceptor([service] { return std::make_unique<GssExchange>(service); });
 }
 

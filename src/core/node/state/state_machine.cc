@@ -144,6 +144,9 @@ store::ChangeBatchPtr StateMachine::apply_command(const raft::Entry& entry) {
   const bool slices = mine && proposer_.allows_late_reply(command->header.origin);
   store::Applied applied = store_->apply(entry.index.value, *command, mine, slices ? options_.read_slice : SIZE_MAX);
   if (store::marked_level(*command)) on_mark(level);
+  if (level < store::kFeatureOfDenials && store_->level() >= store::kFeatureOfDenials) {
+    subscribers_.deliver_to_all(store_->access());
+  }
   if (applied.changes) {
     counters_.add_changes(*applied.changes, applying_since_);
     subscribers_.deliver_changes(applied.changes);

@@ -1,3 +1,3 @@
 witan_part(SOURCES backup_commands.cc backup_file.cc calls.cc contents.cc members.cc progress.cc quotas.cc can_stop.cc
            HEADERS backup_file.h calls.h contents.h progress.h can_stop.h
-           DEPS client/connection core/store api/etcd program/migrate/etcd core/node)
+           DEPS client/connection core/store api/etcd program/migrate/etcd program/migrate/zookeeper core/node)

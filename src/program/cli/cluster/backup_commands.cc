@@ -1,4 +1,4 @@
-// `witan backup` and `witan export etcd`.
+// `witan backup` and `witan export`.
 #include <string>
 #include <vector>
 
@@ -17,6 +17,7 @@
 #include "program/cli/recovery/backup_place.h"
 #include "program/cli/terminal.h"
 #include "program/migrate/etcd/export.h"
+#include "program/migrate/zookeeper/export.h"
 
 namespace witan::cli {
 namespace {
@@ -43,19 +44,41 @@ constexpr std::string_view kExportHelp = R"(Examples:
 The command needs as much memory as a member. The file is compared with the data before it replaces an existing file.
 )";
 
+constexpr std::string_view kZooKeeperExportHelp = R"(Examples:
+  witan export zookeeper /var/lib/zookeeper --data-dir /var/lib/zookeeper
+      writes version-2 with the znodes, ACLs and sessions of a stopped member, and lists what ZooKeeper cannot hold
+  witan export zookeeper copy --backup witan.db
+      converts a backup; without either flag, the command reads a running cluster
+Run the command as the user of ZooKeeper, and copy version-2 to every server of an ensemble.
+)";
+
+// The commands of the other dialects keep their data in a subfolder.
+std::string folder_of_member(const std::string& directory) {
+  return os::Disk().open(directory + "/witan/identity", env::OpenMode::Read) ? directory + "/witan" : directory;
+}
+
+bool reads_running_member(const Arguments& arguments) {
+  if (!arguments.has("--data-dir")) return !arguments.has("--backup");
+  const auto lock = os::Disk().lock(folder_of_member(arguments.text("--data-dir")));
+  return !lock && lock.error().code == Code::Exists;
+}
+
 // A running member may change a file while the file is read.
-Result<Download> copy_from_directory(std::string directory, env::File& file, Progress& progress) {
+Result<std::unique_ptr<store::Store>> state_in_directory(const std::string& directory, Progress& progress) {
   constexpr int kAttempts = 3;
   constexpr Duration kUntilRecorded = milliseconds(300);  // a member records its applied index every 100 ms
   os::Disk disk;
-  if (disk.open(directory + "/witan/identity", env::OpenMode::Read)) directory += "/witan";
   progress.show("reading the data directory");
   Result<std::unique_ptr<store::Store>> state = Error();
   for (int attempt = 0; attempt < kAttempts && !state; ++attempt) {
     std::this_thread::sleep_for(kUntilRecorded);
-    state = node::read_committed_state(directory, {.disk = disk});
+    state = node::read_committed_state(folder_of_member(directory), {.disk = disk});
   }
-  const std::unique_ptr<store::Store> store = TRY(std::move(state));
+  return state;
+}
+
+Result<Download> copy_from_directory(const std::string& directory, env::File& file, Progress& progress) {
+  const std::unique_ptr<store::Store> store = TRY(state_in_directory(directory, progress));
   progress.clear();
   print_error(fmt::format("witan: the backup is of this member's files, whose last entry is of {}",
                           wire::time_text(store->largest_stamp())));
@@ -124,12 +147,14 @@ Result<std::string> save_backup(const Client& client, const Arguments& arguments
                      download.bytes, download.revision, is_etcd ? "import etcd" : "restore");
 }
 
-Result<BackupContents> data_to_export(const Client& client, const Arguments& arguments, Progress& progress) {
+// A download needs room beside `output`.
+Result<BackupContents> data_to_export(const Client& client, const Arguments& arguments, const std::string& output,
+                                      Progress& progress) {
   if (arguments.has("--backup")) {
     const auto file = TRY(os::Disk().open(arguments.text("--backup"), env::OpenMode::Read));
     return read_backup(arguments.text("--backup"), *file, &progress);
   }
-  const auto scratch = TRY(os::PartFile::create_scratch(arguments.text("FILE")));
+  const auto scratch = TRY(os::PartFile::create_scratch(output));
   TRY(download_snapshot(client, *scratch, progress));
   if (TRY(is_snapshot_of_etcd(*scratch))) return fail(Code::Refused, "the server is etcd: use `witan backup`");
   return read_backup("the received data", *scratch, &progress);
@@ -139,7 +164,7 @@ Result<std::string> export_to_etcd(const Client& client, const Arguments& argume
   Progress progress;
   const std::string path = arguments.text("FILE");
   const auto part = TRY(os::PartFile::create(path));
-  const std::unique_ptr<store::Store> store = TRY(data_to_export(client, arguments, progress)).store;
+  const std::unique_ptr<store::Store> store = TRY(data_to_export(client, arguments, path, progress)).store;
   // The file has a record for each revision of its history, so the history must begin after the last skipped revision.
   const store::Revision raised = store->restore().skipped.spans.front().before;
   const bool has_gap = raised > store::Revision(0) && raised > store->compacted();
@@ -161,13 +186,49 @@ Result<std::string> export_to_etcd(const Client& client, const Arguments& argume
   return text;
 }
 
+Result<std::string> export_to_zookeeper(const Client& client, const Arguments& arguments, bool json) {
+  namespace zookeeper = migrate::zookeeper;
+  if (arguments.has("--backup") && arguments.has("--data-dir"))
+    return fail(Code::Invalid, "give --backup or --data-dir, and not both");
+  Progress progress;
+  os::Disk disk;
+  const std::string directory = arguments.text("DIRECTORY");
+  TRY(zookeeper::check_export_target(disk, directory));
+  TRY(disk.make_directory(directory));
+  std::unique_ptr<store::Store> store;
+  if (arguments.has("--data-dir")) {
+    store = TRY(state_in_directory(arguments.text("--data-dir"), progress));
+  } else {
+    store = TRY(data_to_export(client, arguments, directory + "/backup", progress)).store;
+  }
+  const int64_t revision = store->revision().value;
+  const zookeeper::Imported tree = zookeeper::tree_of_store(*store, progress.callback());
+  store.reset();
+  TRY(write_directory(disk, directory, tree, progress.callback()));
+  progress.clear();
+  if (reads_running_member(arguments))
+    print_error("witan: warning: the member is still running, so the export lacks its later writes");
+  if (json) {
+    wire::JsonWriter out;
+    out.open('{').field("directory", directory).field("revision", revision).field("zxid", tree.last_zxid);
+    out.field("znodes", tree.znodes.size()).field("sessions", tree.sessions.size());
+    return out.field("notes", tree.report.notes).close('}').take() + '\n';
+  }
+  std::string text =
+      fmt::format("wrote {}/version-2: {} znodes and {} sessions of zxid {:#x}; all were read back and compared\n",
+                  printable(directory), tree.znodes.size(), tree.sessions.size(), revision);
+  for (const std::string& note : tree.report.notes) text += note + '\n';
+  return text;
+}
+
 int run_backup(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const Result<std::string> report = save_backup(client, arguments, command.json);
   return report ? print_now(*report) : fail_reading(command, "save the backup", report.error());
 }
 
+template <auto kExport>
 int run_export(const Client& client, const ClientCommand& command, const Arguments& arguments) {
-  const Result<std::string> report = export_to_etcd(client, arguments, command.json);
+  const Result<std::string> report = kExport(client, arguments, command.json);
   return report ? print_now(*report) : fail_reading(command, "export the data", report.error());
 }
 
@@ -188,6 +249,9 @@ CommandFamily backup_command() {
 
 CommandFamily export_commands() {
   const Parameter backup{"--backup", Parameter::Kind::Name, "read this backup instead of a running cluster", "FILE"};
+  const Parameter member{"--data-dir", Parameter::Kind::Name, "read this directory of a member instead", "PATH"};
+  const Parameter target{
+      .name = "DIRECTORY", .kind = Parameter::Kind::Name, .help = "the dataDir of ZooKeeper", .required = true};
   return {"export",
           "Export the data for another service.",
           {{"etcd",
@@ -195,7 +259,13 @@ CommandFamily export_commands() {
             kExportHelp,
             {kFileParameter, backup},
             Subcommand::Program::None,
-            run_export}}};
+            run_export<export_to_etcd>},
+           {"zookeeper",
+            "Write a data directory from which ZooKeeper starts.",
+            kZooKeeperExportHelp,
+            {target, backup, member},
+            Subcommand::Program::None,
+            run_export<export_to_zookeeper>}}};
 }
 
 }  // namespace witan::cli

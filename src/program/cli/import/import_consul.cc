@@ -10,6 +10,7 @@
 #include "program/cli/actions.h"
 #include "program/cli/consul_actions.h"
 #include "program/cli/import/consul_copy.h"
+#include "program/cli/import/consul_sight.h"
 #include "program/cli/status.h"
 #include "program/cli/terminal.h"
 
@@ -29,23 +30,10 @@ Result<ConsulClient> client_of_side(const ImportConsul& command, const std::stri
   return read_consul_client(flags);
 }
 
-// Any other token would get shorter lists without an error.
-Result<bool> has_acls_with_management(const ConsulClient& client, std::string_view flag) {
-  const Result<std::string> own = get_from(client, ConsulUrl("acl/token/self"));
-  if (!own && own.error().message.contains("ACL support disabled")) return false;
-  if (!own && !own.error().message.contains("response code: 403")) return own.error();
-  const wire::JsonDocument token(own.value_or("{}"));
-  for (const wire::Json policy : token.root()["Policies"].items()) {
-    if (policy["ID"].text() == auth::kManagementPolicy) return true;
-  }
-  return fail(Code::Refused, fmt::format("{} needs a token with the policy global-management in {}{}",
-                                         client.servers.front().text(), flag, own ? "" : ": " + own.error().message));
-}
-
 // Returns whether Consul has ACLs.
 Result<bool> check_sides(const ConsulCopy& copy) {
-  const bool source_has_acls = TRY(has_acls_with_management(copy.source, "--token-file"));
-  const bool target_has_acls = TRY(has_acls_with_management(copy.target, "--to-token-file"));
+  const bool source_has_acls = TRY(prove_full_sight(copy.source, "--token-file"));
+  const bool target_has_acls = TRY(prove_full_sight(copy.target, "--to-token-file"));
   const wire::JsonDocument source(TRY(get_from(copy.source, ConsulUrl("agent/self"))));
   const wire::JsonDocument target(TRY(get_from(copy.target, ConsulUrl("agent/self"))));
   if (target.root()["Config"]["Revision"].text() != "witan") return fail(Code::Invalid, "--to names no Witan");
@@ -59,6 +47,23 @@ Result<bool> check_sides(const ConsulCopy& copy) {
                 "Consul has ACLs, and Witan would show its data to everybody: start Witan with the same block `acl`");
   }
   return source_has_acls;
+}
+
+Result<> warn_of_open_target(ConsulCopy& copy) {
+  const bool source_denies = TRY(denies_by_default(copy.source));
+  const bool target_denies = TRY(denies_by_default(copy.target));
+  if (!source_denies || target_denies) return {};
+  copy.not_carried.emplace_back(
+      "the default policy: Consul denies and Witan allows, so every client can read and change the data; start Witan "
+      "with acl.default_policy = deny");
+  print_error("witan: warning: not carried: " + copy.not_carried.back());
+  return {};
+}
+
+// The rights of the token may change during the import. The code Unknown ends the import, as after an outage.
+Result<ConsulAnswer> unless_filtered(Result<ConsulAnswer> answer) {
+  if (!answer || !answer->is_filtered) return answer;
+  return fail(Code::Unknown, "the answer is filtered by ACLs: use a token with only the policy global-management");
 }
 
 Result<> note_living_state(ConsulCopy& copy) {
@@ -112,6 +117,7 @@ Result<int> run_consul_import(const ImportConsul& command) {
   copy.source = TRY(client_of_side(command, command.source, ""));
   copy.target = TRY(client_of_side(command, command.target, command.target_token_file));
   const bool with_acls = TRY(check_sides(copy));
+  if (with_acls) TRY(warn_of_open_target(copy));
   const std::string incomplete = "the import is incomplete, and can be repeated";
   TRY(note_living_state(copy));
   TRY(in_context(incomplete, copy_records(copy, with_acls)));
@@ -124,12 +130,12 @@ Result<int> run_consul_import(const ImportConsul& command) {
 }  // namespace
 
 Result<std::string> get_from(const ConsulClient& client, const ConsulUrl& url) {
-  return TRY(in_context(client.servers.front().text() + url.text(), client.call("GET", url))).body;
+  return TRY(in_context(client.servers.front().text() + url.text(), unless_filtered(client.call("GET", url)))).body;
 }
 
 Result<ConsulAnswer> send_to(const ConsulClient& client, std::string_view method, const ConsulUrl& url,
                              std::string_view body) {
-  Result<ConsulAnswer> answer = client.call(method, url, body);
+  Result<ConsulAnswer> answer = unless_filtered(client.call(method, url, body));
   if (answer || answer.error().code != Code::Unknown) return answer;
   return in_context(client.servers.front().text(), std::move(answer));
 }

@@ -12,6 +12,7 @@ Result<int> consul_reload(const ConsulClient& client, const GoFlags& flags);
 
 Result<int> consul_autopilot_config(const ConsulClient& client, const GoFlags& flags);
 Result<int> consul_force_leave(const ConsulClient& client, const GoFlags& flags);
+Result<int> consul_join(const ConsulClient& client, const GoFlags& flags);
 Result<int> consul_leave(const ConsulClient& client, const GoFlags& flags);
 Result<int> consul_list_peers(const ConsulClient& client, const GoFlags& flags);
 Result<int> consul_remove_peer(const ConsulClient& client, const GoFlags& flags);

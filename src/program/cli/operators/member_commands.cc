@@ -43,6 +43,21 @@ Result<int> consul_force_leave(const ConsulClient& client, const GoFlags& flags)
   return 0;
 }
 
+Result<int> consul_join(const ConsulClient& client, const GoFlags& flags) {
+  if (flags.arguments.empty()) return fail(Code::Invalid, "At least one address to join must be specified.");
+  size_t joined = 0;
+  for (const std::string& address : flags.arguments) {
+    const auto answer = client.call("PUT", ConsulUrl("agent/join/" + address));
+    if (answer) {
+      ++joined;
+    } else {
+      print_error(fmt::format("Error joining address '{}': {}", address, answer.error().message));
+    }
+  }
+  if (joined == 0) return fail(Code::Refused, "Failed to join any nodes.");
+  return print_text(fmt::format("Successfully joined cluster by contacting {} nodes.", joined));
+}
+
 Result<int> consul_list_peers(const ConsulClient& client, const GoFlags& /*flags*/) {
   const wire::JsonDocument document(
       TRY(in_context("Error getting peers", client.call("GET", ConsulUrl("operator/raft/configuration")))).body);

@@ -35,6 +35,8 @@ class TreeDigest {
   void add(const Digested& znode) { change(znode, 1); }
   void remove(const Digested& znode) { change(znode, -1); }
   bool matches(uint64_t digest) const;
+  // The digest of a server with UTF-8 and the present mark.
+  uint64_t usual() const { return sums_[0]; }
 
  private:
   void change(const Digested& znode, int sign);

@@ -60,6 +60,7 @@ Entrance::Entrance(const config::Config& config, Parts parts)
   setup_.peers = &parts_.environment.network;
   if (!config.founding || config.join_existing) return;
   setup_.address = setup_.address_if_alone = *config.peer_advertise;
+  setup_.server_port = config.founding->server_port;
   if (config.founding->expect == 1) setup_.address_if_alone.port = config.founding->server_port;
 }
 

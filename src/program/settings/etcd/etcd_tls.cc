@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -40,6 +41,15 @@ Result<> use_self_signed(Config& config, const EtcdFlags& flags, const EtcdSide&
   return {};
 }
 
+// The certificate for clients serves the URLs of three flags.
+std::optional<std::string> flag_with_tls(const EtcdFlags& flags, const EtcdSide& side) {
+  if (side.name != "client") return std::nullopt;
+  for (const char* const flag : {"listen-client-urls", "listen-client-http-urls", "listen-metrics-urls"}) {
+    if (flags.text(flag).contains("s://")) return flag;
+  }
+  return std::nullopt;
+}
+
 Result<CertificateSource> choose_certificate(Config& config, const EtcdFlags& flags, const EtcdSide& side) {
   const std::string urls = fmt::format("listen-{}-urls", side.name);
   const bool has_file = flags.find(side.prefix + "cert-file") != nullptr;
@@ -50,7 +60,8 @@ Result<CertificateSource> choose_certificate(Config& config, const EtcdFlags& fl
     return CertificateSource::None;
   }
   if (!has_file && !flags.is_on(side.prefix + "auto-tls")) {
-    return flags.refusal(urls, fmt::format("TLS needs --{0}cert-file and --{0}key-file", side.prefix));
+    return flags.refusal(flag_with_tls(flags, side).value_or(urls),
+                         fmt::format("TLS needs --{0}cert-file and --{0}key-file", side.prefix));
   }
   if (!has_file) {
     TRY(use_self_signed(config, flags, side));
@@ -65,6 +76,7 @@ Result<CertificateSource> choose_certificate(Config& config, const EtcdFlags& fl
     if (flags.find(flag) != nullptr)
       TRY(apply_setting(config, *find_setting(flag), flags.text(flag), flags.where(flag)));
   }
+  side.files.rules = os::CertificateRules::Etcd;
   return CertificateSource::Given;
 }
 

@@ -1,5 +1,5 @@
-// RefusalLog: logs the connections that a port refuses, at most once in ten seconds, because any host can cause
-// refusals. Private to os.
+// RefusalLog: logs the connections and requests that a port refuses, at most once in ten seconds, because any host can
+// cause refusals.
 #pragma once
 
 #include <cstddef>
@@ -13,7 +13,7 @@
 #include "foundation/base/log.h"
 #include "foundation/base/time.h"
 
-namespace witan::os {
+namespace witan {
 
 class RefusalLog {
  public:
@@ -22,22 +22,25 @@ class RefusalLog {
 
   static std::string host_of(const std::string& remote) { return remote.substr(0, remote.rfind(':')); }
 
-  void add(Instant now, std::string_view host, std::string_view why) {
+  void add(Instant now, std::string_view host, std::string_view why) { write(now, "connection", host, why); }
+  void add_request(Instant now, std::string_view host, std::string_view why) { write(now, "request", host, why); }
+
+ private:
+  void write(Instant now, std::string_view noun, std::string_view host, std::string_view why) {
     if (last_line_ && now - *last_line_ < seconds(10)) {
       ++unlogged_;
       return;
     }
-    log_.warn("refused a connection of {} to {}: {}{}", host, port_name_, why,
+    log_.warn("refused a {} of {} to {}: {}{}", noun, host, port_name_, why,
               unlogged_ == 0 ? "" : fmt::format(" ({} more were refused since the last such line)", unlogged_));
     last_line_ = now;
     unlogged_ = 0;
   }
 
- private:
   Logger log_;
   std::string port_name_;
   std::optional<Instant> last_line_;
   size_t unlogged_ = 0;  // refusals since the last line
 };
 
-}  // namespace witan::os
+}  // namespace witan

@@ -1,0 +1,60 @@
+// Recall: keeps a restart of a member from looking like a change to the blocking queries.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "api/consul/names.h"
+#include "core/node/client.h"
+#include "services/discovery/live_view.h"
+
+namespace witan::api::consul {
+
+// A new view does not know what has changed before its first revision, its horizon. To find out, a recall builds a
+// second view at an older revision, lets that view follow the history up to the horizon, and gives its list of changes
+// to the live view. The work is done in slices, and only when a query needs it.
+class Recall {
+ public:
+  // A query whose data has changed waits for the recall, so a recall is given up after this time.
+  static constexpr Duration kPatience = seconds(5);
+
+  // The references must outlive this object. `on_ended` runs after each recall, whatever its outcome.
+  Recall(env::Loop& loop, node::Client& member, LiveView& live, Task on_ended)
+      : loop_(loop), member_(member), live_(live), on_ended_(std::move(on_ended)) {}
+
+  // Returns true if the caller should wait for `on_ended`, and then look at the horizon again. False: the changes after
+  // `index` cannot be found. Requires that `index` is below the horizon.
+  bool request(store::Revision index);
+
+ private:
+  struct Run {
+    store::Revision from;
+    store::Revision to;
+    std::unique_ptr<View> past;
+    std::vector<store::KeyVersion> keys{};  // of the revision `from`, and not in `past` yet
+    Guard guard{};
+  };
+
+  // The ranges of the catalog and the sessions. The former values of KV entries are not needed.
+  std::vector<store::KeyRange> registry_ranges() const;
+  void read_history(store::Revision from, size_t batches, void (Recall::*then)(const node::History&));
+  void read_keys(const node::History& probe);
+  void build_slice();
+  void replay(const node::History& history);
+  // Ends a recall, also a failed one. No later recall begins below `floor`.
+  void end(store::Revision floor);
+  void give_up() { end(run_->to); }
+
+  env::Loop& loop_;
+  node::Client& member_;
+  LiveView& live_;
+  Task on_ended_;
+  std::unique_ptr<Run> run_;  // null: none is under way
+  store::Revision floor_{1};
+  int64_t last_span_ = 0;  // the revisions of the last recall
+  env::Timer deadline_{loop_};
+};
+
+}  // namespace witan::api::consul
