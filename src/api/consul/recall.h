@@ -8,6 +8,7 @@
 
 #include "api/consul/names.h"
 #include "core/node/client.h"
+#include "foundation/env/timer.h"
 #include "services/discovery/live_view.h"
 
 namespace witan::api::consul {

@@ -234,7 +234,7 @@ TEST_F(ConsulAgentConfig, ClientAgentUsesThePeerPortsOfItsJoinAddresses) {
   files_["f.json"] = R"({"leave_on_terminate":false,"skip_leave_on_interrupt":true})";
   const Config staying = *read(line + " -config-file f.json");
   EXPECT_FALSE(staying.client_agent->leave_on_terminate || staying.client_agent->leave_on_interrupt);
-  EXPECT_THAT(refusal("-data-dir d"), ::testing::HasSubstr("needs the address of a server"));
+  EXPECT_TRUE(read("-data-dir d -bind 10.0.0.2")->client_agent->endpoints.empty());
   EXPECT_THAT(refusal(line + " -bootstrap"), ::testing::HasSubstr("only for servers"));
   EXPECT_THAT(refusal(line + " -encrypt k"), ::testing::HasSubstr("WITAN_CLUSTER_KEY_FILE"));
 }

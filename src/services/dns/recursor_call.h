@@ -7,6 +7,7 @@
 
 #include "foundation/env/dialer.h"
 #include "foundation/env/loop.h"
+#include "foundation/env/timer.h"
 #include "foundation/wire/dns.h"
 #include "services/dns/resolver.h"
 

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "api/consul/context.h"
+#include "foundation/env/timer.h"
 
 namespace witan::api::consul {
 
