@@ -41,7 +41,9 @@ BytesBySender& MemoryBudget::watches_by_sender() const { return static_cast<Coun
 // If the state grows further while clients use the loan, large writes find no room until the loan is returned.
 void MemoryBudget::on_state_size(size_t bytes) const {
   const size_t most = counts_->state_limit;
-  counts_->loan.store(most - std::clamp(bytes, most / 2, most), std::memory_order_relaxed);
+  const size_t loan = most - std::clamp(bytes, most / 2, most);
+  // All loops read this cache line, and the loan of a small state never changes.
+  if (counts_->loan.load(std::memory_order_relaxed) != loan) counts_->loan.store(loan, std::memory_order_relaxed);
 }
 
 // Two loops may find the same room. The last eighth allows for that, and for small requests and answers.

@@ -175,4 +175,6 @@ void Machine::measure(env::Loop& home, Function<void(env::MachineStats)> done) {
       Task());
 }
 
+uint64_t resident_memory() { return std::max<int64_t>(memory().resident_bytes, 0); }
+
 }  // namespace witan::os

@@ -59,4 +59,7 @@ class Machine final : public env::Machine {
   Worker worker_;
 };
 
+// The bytes of this process that are in memory now; 0 if unknown.
+uint64_t resident_memory();
+
 }  // namespace witan::os

@@ -1,4 +1,6 @@
 #include "program/server/loan_returner.h"
+#include "foundation/os/machine.h"
+#include "foundation/os/memory.h"
 
 #include <algorithm>
 #include <cstddef>
@@ -13,6 +15,8 @@ namespace {
 
 // A state grows by a few tens of mebibytes at most in this time.
 constexpr Duration kLoanCheckInterval = milliseconds(200);
+// The last quarter of a small member must outlast this time, also while history is written and compacted at once.
+constexpr Duration kTightCheckInterval = milliseconds(25);
 
 void release_free_pages() {
   // For jemalloc, the number 4096 stands for all arenas.
@@ -22,18 +26,20 @@ void release_free_pages() {
 }  // namespace
 
 LoanReturner::LoanReturner(os::ThreadPool& pool, env::Loop& loop, env::MemoryBudget budget)
-    : loop_(loop), worker_(pool, loop, "memory"), budget_(std::move(budget)) {}
+    : loop_(loop), worker_(pool, loop, "memory"), budget_(std::move(budget)), tight_from_(os::usable_memory() / 4 * 3) {
+}
 
 void LoanReturner::check() {
   const size_t used = budget_.used();
   peak_ = std::max(peak_, used);
-  if (peak_ <= budget_.capacity()) return check_later();
+  const bool is_tight = tight_from_ != 0 && os::resident_memory() > tight_from_;
+  if (peak_ <= budget_.capacity() && !is_tight) return check_after(kLoanCheckInterval);
   peak_ = used;
-  worker_.run(release_free_pages, [this] { check_later(); });
+  worker_.run(release_free_pages, [this] { check_after(kTightCheckInterval); });
 }
 
-void LoanReturner::check_later() {
-  loop_.call_at(loop_.now() + kLoanCheckInterval, [this] { check(); });
+void LoanReturner::check_after(Duration pause) {
+  loop_.call_at(loop_.now() + pause, [this] { check(); });
 }
 
 }  // namespace witan::server

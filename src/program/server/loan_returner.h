@@ -2,10 +2,12 @@
 //
 // The allocator keeps freed pages for ten seconds, and the scattered pages of many watches cannot hold a large value.
 // A state that grows quickly would therefore need its memory twice. So this class gives the allocator's free pages to
-// the system, but only after clients have held more than the budget now allows.
+// the system, but only after clients have held more than the budget now allows, or while the process is close
+// to the limit of its memory.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 
 #include "foundation/env/loop.h"
 #include "foundation/env/memory_budget.h"
@@ -24,12 +26,13 @@ class LoanReturner {
 
  private:
   void check();
-  void check_later();
+  void check_after(Duration pause);
 
   env::Loop& loop_;
   os::Worker worker_;  // the release of a gigabyte takes too long for a loop
   const env::MemoryBudget budget_;
-  size_t peak_ = 0;  // the most that clients have held since the last release
+  const uint64_t tight_from_;  // resident bytes; 0: the limit is unknown
+  size_t peak_ = 0;            // the most that clients have held since the last release
 };
 
 }  // namespace witan::server

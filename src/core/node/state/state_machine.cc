@@ -306,7 +306,6 @@ void StateMachine::tick() {
   wake_consensus();
   // The connection to the leader may have been restored without another event.
   proposer_.send_held();
-  options_.memory.on_state_size(static_cast<size_t>(store_->usage().memory_bytes));
   client_snapshots_.expire(*store_);
   // A reader may have held back the last compaction.
   if (!replacing() && store_->usage().compacted_bytes > 0) free_compacted();
@@ -321,6 +320,7 @@ void StateMachine::tick() {
 
 // Called after entries were applied, and by tick().
 void StateMachine::check_limits() {
+  options_.memory.on_state_size(static_cast<size_t>(store_->usage().memory_bytes));
   proposer_.turns().set_closed(awaits_compaction(*store_) && !client_snapshots_.pins_within_quota(*store_));
   proposer_.send();
   if (replacing()) return;
