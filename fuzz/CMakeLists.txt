@@ -45,5 +45,6 @@ witan_fuzzer(NAME trunk SOURCES trunk_fuzz.cc DEPS services/proxy foundation/env
 witan_fuzzer(NAME archive SOURCES archive_fuzz.cc DEPS program/archive foundation/env/testing)
 witan_fuzzer(NAME buckets SOURCES buckets_fuzz.cc DEPS program/buckets)
 witan_fuzzer(NAME undo SOURCES undo_fuzz.cc DEPS services/undo)
-witan_fuzzer(NAME credentials SOURCES credentials_fuzz.cc DEPS api/consul api/zookeeper foundation/os)
+witan_fuzzer(NAME credentials SOURCES credentials_fuzz.cc DEPS api/consul api/zookeeper foundation/os
+             services/discovery LIBS OpenSSL::Crypto)
 witan_fuzzer(NAME cluster_file SOURCES cluster_file_fuzz.cc DEPS program/settings core/node foundation/os)

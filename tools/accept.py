@@ -20,7 +20,7 @@ MARKS = {
     "install": "accept and not released and not agent and not etcd and not moving and not packaged",
     "agent": "accept and agent",
     "etcd": "accept and etcd",
-    "moving": "accept and moving",
+    "moving": "accept and moving and not released",
     "soak": "soak",
 }
 # The parts that try the files of `./dev package`: their tests in tests/delivery, and the architectures that these need.

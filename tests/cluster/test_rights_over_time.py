@@ -151,7 +151,8 @@ def test_copy_of_an_agent_gets_the_node_only_after_the_original_is_silent(scene,
 def test_local_token_follows_its_role_and_not_the_name(scene):
     one, two, _ = linked_servers(scene)
     role = manage(one, "PUT", "acl/role", {"Name": "team", "Policies": ALL_RIGHTS})
-    eventually(lambda: manage(two, "GET", "acl/roles"))
+    manage(one, "PUT", "acl/role", {"Name": "empty"})
+    eventually(lambda: len(manage(two, "GET", "acl/roles")) == 2)
     local = manage(two, "PUT", "acl/token", {"Local": True, "Roles": [{"Name": "team"}]})["SecretID"]
     manage(one, "PUT", "acl/role/" + role["ID"], {"Name": "team"})
     eventually(lambda: not may_read(two, local))

@@ -144,3 +144,12 @@ def test_token_must_see_everything_and_an_open_target_is_named(sides, stack, tmp
     assert entries(new) == entries(old)
     wide = start_server(stack, tmp_path, "wide", acl=ACL | {"default_policy": "allow"})
     assert "Consul denies and Witan allows" in run_import(old, wide, "--dry-run", code=3)["not_carried"][0]
+
+
+def test_answer_that_is_marked_as_filtered_prunes_nothing(stack, tmp_path):
+    old = start_server(stack, tmp_path, "old",
+                       http_config={"response_headers": {"X-Consul-Results-Filtered-By-ACLs": "true"}})
+    new = start_server(stack, tmp_path, "new")
+    new.ask("PUT", "kv/kept", "1")
+    assert "filtered by ACLs" in run_import(old, new, "--prune", code=1)
+    assert len(entries(new)) == 1

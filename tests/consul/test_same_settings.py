@@ -80,6 +80,24 @@ def test_prepared_query_reads_back_as_it_was_written(stack, tmp_path, program):
     assert server.send("POST", "query", {"Name": made["ID"], "Service": {"Service": "db"}}).status == 500
 
 
+def test_load_balancer_asks_for_text_by_a_header(stack, tmp_path, program):
+    server = start_server(stack, tmp_path, program=program, **OPEN)
+    server.ask("PUT", "agent/service/register", {"Name": "web"})
+    assert server.call("GET", "/v1/agent/health/service/name/web", None, {"Accept": "text/plain"}).text == "passing"
+
+
+def test_dead_server_is_removed_by_the_address_of_its_server_port(stack, tmp_path):
+    group = [new_agent(stack, tmp_path, name, server=True, bootstrap_expect=3, **OPEN) for name in "abc"]
+    for server in group:
+        server.settings["retry_join"] = [one.peer_port.address for one in group]
+        server.start()
+    first, _, dead = (server.wait_ready() for server in group)
+    dead.stop()
+    address = dead.client_port.address  # of ports.server
+    eventually(lambda: first.send("DELETE", f"operator/raft/peer?address={address}").status == 200)
+    assert sorted(one["Node"] for one in first.ask("GET", "operator/raft/configuration")["Servers"]) == ["a", "b"]
+
+
 def test_agent_joins_later_and_obeys_limits_and_headers(stack, tmp_path, program):
     settings = OPEN | {"limits": {"kv_max_value_size": 3 << 20}, "rejoin_after_leave": True,
                        "http_config": {"response_headers": {"X-Team": "blue"}}}

@@ -88,7 +88,7 @@ def test_answers_equal_those_of_etcds_gateway(make_cluster):
             for path, body in SCRIPT:
                 response = caller.post(path, body.encode())
                 lines = [json.loads(line, object_hook=without_ids) for line in response.read().splitlines()]
-                yield path, response.status, response.headers["Content-Type"], lines
+                yield path, response.status, response.headers["Content-Type"], json.dumps(lines, sort_keys=True)
 
     assert list(transcript("witan")) == list(transcript("etcd"))
 

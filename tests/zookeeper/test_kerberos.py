@@ -9,6 +9,7 @@ import time
 import pytest
 
 import harness
+import releases
 import zk_client as zk
 import zoo_cfg
 import zookeeper_server
@@ -144,3 +145,14 @@ def test_ticket_for_another_service_of_the_keytab_is_refused(kdc):
             kdc.run(sys.executable, "-c", KAZOO.replace('"zookeeper"', '"web"'),
                     f"localhost:{server.client_port.number}")
         assert kdc.kazoo_id(server) == f"app/one@{REALM}"
+
+
+@pytest.mark.released
+def test_data_directory_of_a_release_keeps_its_short_names(kdc, monkeypatch):
+    monkeypatch.setattr(harness, "require_witan", lambda: releases.program("edab25c"))
+    with kdc.server("kerberos.removeHostFromPrincipal=True", "kerberos.removeRealmFromPrincipal=True") as server:
+        assert kdc.kazoo_id(server) == "app"
+        server.stop()
+        monkeypatch.undo()
+        assert kdc.kazoo_id(server.start().wait_ready()) == "app"
+        assert server.output.wait_for("a new member would ignore it", 10)

@@ -19,9 +19,9 @@ std::string list_of_commands(std::string_view url) {
 
 }  // namespace
 
-AdminServer::AdminServer(env::Loop& loop, Operators& operators, const AdminOptions& options)
+AdminServer::AdminServer(env::Loop& loop, Operators& operators, const AdminOptions& options, const Logger& log)
     : operators_(operators), options_(options),
-      http_(loop, *this, {.idle = options.idle, .max_connections = options.max_connections}) {}
+      http_(loop, *this, {.idle = options.idle, .max_connections = options.max_connections, .log = log}) {}
 
 HttpResponse AdminServer::on_malformed(unsigned status) {
   return {.status = status, .body = admin_error("", wire::http1_error_text(status))};

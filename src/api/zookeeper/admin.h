@@ -24,7 +24,7 @@ struct AdminOptions {
 // `operators` outlive the server.
 class AdminServer final : private HttpHandler {
  public:
-  AdminServer(env::Loop& loop, Operators& operators, const AdminOptions& options);
+  AdminServer(env::Loop& loop, Operators& operators, const AdminOptions& options, const Logger& log = {});
 
   void accept(std::unique_ptr<env::Connection> connection) { http_.accept(std::move(connection)); }
   // Closes all connections and refuses new ones.

@@ -10,7 +10,7 @@ ZooKeeperFrontEnd::ZooKeeperFrontEnd(env::Loop& loop, node::Client& client, cons
                                      LoopHandle& handle, const Logger& log)
     : server_(loop, client, options.options, log.named("zookeeper")),
       operators_(loop, client, server_, options.info, options.handles, options.machine), words_(operators_),
-      admin_(loop, operators_, options.admin) {
+      admin_(loop, operators_, options.admin, log.named("admin")) {
   server_.share_addresses(*options.addresses);
   operators_.read_metrics(*options.metrics);
   server_.serve_words(words_);

@@ -86,6 +86,7 @@ bool Requests::begin(std::string_view packet) {
   if (logging_in_) return false;
   const Request request = decode_request(packet);
   if (request.verdict == Verdict::Close) {
+    context_.refusals.add_request(context_.loop.now(), replies_.remote(), "a packet has no header");
     replies_.close("a packet without a header");
     return true;
   }

@@ -105,6 +105,8 @@ std::string config_entry_json(const ConfigEntry& entry) {
       out.field("Type", "consul").optional("Description", one.description).close('}');
     }
     out.close(']');
+  } else {
+    out.key("MeshGateway").raw("{}").key("Expose").raw("{}");
   }
   return out.field("CreateIndex", entry.created).field("ModifyIndex", entry.modified).close('}').take();
 }

@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
 #include "services/mesh/identity.h"
@@ -91,6 +92,8 @@ std::string intention_json(const Intention& intention) {
   out.field("Meta", intention.meta).field("Precedence", intention.precedence());
   out.field("CreatedAt", wire::time_text(intention.created_at))
       .field("UpdatedAt", wire::time_text(intention.updated_at));
+  // Clients only compare the hash, so any text that changes with the intention serves.
+  out.field("Hash", absl::Base64Escape(fmt::format("{}-{}", intention.id, intention.modified)));
   return out.field("CreateIndex", intention.created).field("ModifyIndex", intention.modified).close('}').take();
 }
 

@@ -125,7 +125,7 @@ Result<Roots> decode_roots(std::string_view value) {
               fmt::format("{} is unreadable; upgrade this member if a newer release wrote it", kRootsKey));
 }
 
-std::string roots_json(const Roots& roots) {
+std::string roots_json(const Roots& roots, int64_t revision) {
   wire::JsonWriter out;
   out.open('{').field("ActiveRootID", roots.active().certificate.fingerprint).field("TrustDomain", roots.trust_domain);
   out.key("Roots").open('[');
@@ -141,7 +141,7 @@ std::string roots_json(const Roots& roots) {
     out.field("RootCert", certificate.pem).key("IntermediateCerts");
     root.cross_signed.empty() ? out.raw("null") : out.value(wire::Texts{root.cross_signed});
     out.field("Active", &root == &roots.active()).field("PrivateKeyType", "ec");
-    out.field("PrivateKeyBits", root.bits).close('}');
+    out.field("PrivateKeyBits", root.bits).field("CreateIndex", revision).field("ModifyIndex", revision).close('}');
   }
   return out.close(']').close('}').take();
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -64,7 +65,7 @@ Certificate read_certificate(wire::Json in);
 std::string encode(const Roots& roots);
 // Error: Corrupt.
 Result<Roots> decode_roots(std::string_view value);
-// The answer of /v1/connect/ca/roots.
-std::string roots_json(const Roots& roots);
+// The answer of /v1/connect/ca/roots. All roots share one key, and show its `revision` as their indexes.
+std::string roots_json(const Roots& roots, int64_t revision = 0);
 
 }  // namespace witan::mesh

@@ -16,7 +16,8 @@ std::string policy_json(const auth::Policy& policy, bool with_rules) {
   wire::JsonWriter out;
   out.open('{').field("ID", policy.id).field("Name", policy.name).field("Description", policy.description);
   if (with_rules) out.field("Rules", policy.source);
-  return finish_record(out.optional("Datacenters", policy.datacenters), policy.created, policy.modified);
+  with_rules ? out.optional("Datacenters", policy.datacenters) : out.nullable("Datacenters", policy.datacenters);
+  return finish_record(out, policy.created, policy.modified);
 }
 
 Result<> refuse_builtin(std::string_view id) {

@@ -14,7 +14,8 @@ namespace {
 Result<Reply> ca_roots(const Request& request, const View& view) {
   const Result<mesh::Roots> roots = roots_in(view);
   if (!roots && roots.error().code != Code::NotFound) return roots.error();
-  std::string json = roots ? roots_json(*roots) : std::string(cell_of(view.find(kCaRoot)).value.view());
+  std::string json = roots ? roots_json(*roots, cell_of(view.find(mesh::kRootsKey)).modified)
+                           : std::string(cell_of(view.find(kCaRoot)).value.view());
   std::string pem;
   const wire::JsonDocument document(json);
   for (const wire::Json root : document.root()["Roots"].items()) pem += root["RootCert"].text();

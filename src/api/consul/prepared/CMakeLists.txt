@@ -1,1 +1,2 @@
-witan_part(SOURCES definition.cc execution.cc routes.cc HEADERS definition.h execution.h TESTS prepared_test.cc)
+witan_part(SOURCES definition.cc execution.cc routes.cc HEADERS definition.h execution.h
+                                                                query_meta.h TESTS prepared_test.cc)

@@ -13,6 +13,7 @@
 #include "api/consul/link/extract.h"
 #include "api/consul/link/protocol.h"
 #include "api/consul/prepared/definition.h"
+#include "api/consul/prepared/query_meta.h"
 #include "services/dns/part.h"
 
 namespace witan::api::consul {
@@ -152,6 +153,7 @@ class Execution final : public Wait {
         .open('{')
         .field("TTL", query_.dns_ttl)
         .close('}');
+    write_query_meta(out, request_, context_.live, context_.live.view().revision().value);
     list.head.insert(0, out.field("Datacenter", datacenter).field("Failovers", failovers_).key("Nodes").take());
     list.tail += '}';
     list.headers = index_headers(context_.live, context_.live.view().revision().value);

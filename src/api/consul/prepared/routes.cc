@@ -9,6 +9,7 @@
 #include "api/consul/link/protocol.h"
 #include "api/consul/prepared/definition.h"
 #include "api/consul/prepared/execution.h"
+#include "api/consul/prepared/query_meta.h"
 #include "foundation/base/json.h"
 #include "foundation/wire/json_object.h"
 
@@ -53,9 +54,11 @@ Result<Reply> describe_query(const Request& request, const Context& context) {
   const PreparedQuery query = TRY(explains ? resolve_query(view, argument.substr(0, argument.size() - kExplain.size()))
                                            : query_with_id(view, argument));
   TRY(check_query_right(request, view, query, auth::Verb::Read));
-  return Reply{
-      .headers = index_headers(context.live, query.source.modified),
-      .head = explains ? wire::JsonObject().raw("Query", shown_query(query)).text() : '[' + shown_query(query) + ']'};
+  wire::JsonWriter explained;
+  write_query_meta(explained.open('{').key("Query").raw(shown_query(query)), request, context.live,
+                   query.source.modified);
+  return Reply{.headers = index_headers(context.live, query.source.modified),
+               .head = explains ? explained.close('}').take() : '[' + shown_query(query) + ']'};
 }
 
 WaitPtr get_query(const Request& request, Context& context, Respond respond) {

@@ -110,6 +110,7 @@ TEST(EtcdFlags, ErrorsHaveTheNamesOfEtcd) {
       {"--listen-client-urls=http://:1", "--advertise-client-urls is required"},
       {"--listen-peer-urls=h:1", "--listen-peer-urls h:1: 'h:1' is no URL"},
       {"--listen-peer-urls=https://h:1", "TLS needs --peer-cert-file"},
+      {"--listen-metrics-urls=https://h:1", "--listen-metrics-urls https://h:1: TLS needs"},
       {"--listen-peer-urls=https://h:1,http://h:2", "in all URLs"},
       {"--initial-cluster=default=https://h:1", "--listen-peer-urls needs https://"},
       {"--listen-metrics-urls=http://localhost:2379", "named twice"},
