@@ -183,7 +183,10 @@ def test_proxy_reaches_another_datacenter_under_the_intentions_and_roots_of_the_
     with mesh.Load(port):
         consul(two, "connect ca rotate")
         eventually(lambda: sidecar.output.text().count("using a certificate") == 2)
-    assert one.get("/v1/connect/ca/roots").json == two.get("/v1/connect/ca/roots").json
+    first, second = (server.get("/v1/connect/ca/roots").json for server in (one, two))
+    for root in first["Roots"] + second["Roots"]:
+        del root["CreateIndex"], root["ModifyIndex"]  # each datacenter has its own indexes
+    assert first == second
     consul(two, "intention create", "-deny", "web", "db")
     consul(one, "intention check", "web", "db", code=1)
     eventually(lambda: answer_at(port) == "")
