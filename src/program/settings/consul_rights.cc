@@ -10,6 +10,8 @@
 
 namespace witan::config {
 
+// A missing file is normal, and an unreadable file needs a warning, so the directory is listed first. The whole file is
+// checked before any token is taken, so that a damaged file leaves all tokens of the settings in force.
 void adopt_persisted_tokens(Config& config, const AgentSettings& agent, const ConfigSources& sources) {
   discovery::AclOptions& acl = config.consul.options.acl;
   if (!acl.token_persistence || agent.data_dir.empty()) return;

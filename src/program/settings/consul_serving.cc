@@ -54,6 +54,8 @@ bool is_free_header(const std::string& name, const std::string& value) {
 
 }  // namespace
 
+// Runs once for each file, and the four groups of keys are independent. A later file adds to the recursors and the
+// headers, and replaces the timeout and the limits. An unusable entry does not affect the other entries of its group.
 void merge_serving_keys(AgentSettings& settings, const wire::Json& root) {
   discovery::Options& options = settings.options;
   const wire::Json recursors = root["recursors"];
