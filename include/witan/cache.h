@@ -47,6 +47,8 @@ class WITAN_API Cache {
   // Waits until the cache has all changes up to `revision`, such as the result of Client::put(); 0: until it was read
   // for the first time. Errors: Timeout if the wait ended; others if servers refuse to let this client read the keys.
   Result<> wait_for(Revision revision, const Wait& wait) const;
+  // The same without a waiting thread: calls `done` once, unless the result is destroyed before.
+  [[nodiscard]] Watch on_revision(Revision revision, Callback<void> done) const;
 
  private:
   std::shared_ptr<library::CacheState> state_;

@@ -26,7 +26,7 @@
 // clients. A client with TLS can end before the destructors of older globals run; its calls then fail with Unavailable.
 //
 // Fork. The threads of a client do not exist in a forked child. There every call fails with Code::Unavailable, and
-// destructors send nothing. A child needs a client of its own.
+// destructors send nothing. A child keeps no socket of its parent, and needs a client of its own.
 #pragma once
 
 #include <chrono>

@@ -71,6 +71,8 @@ class WITAN_API Group {
   // returns the latest view. Views that follow each other quickly may be left out. Begin with an empty GroupView; the
   // first view of a member contains this program. Errors: Timeout if the wait ended; any other error is final.
   Result<GroupView> next(const GroupView& known, const Wait& wait) const;
+  // The same without a waiting thread: calls `done` once, unless the result is destroyed before.
+  [[nodiscard]] Watch on_next(const GroupView& known, Callback<GroupView> done) const;
 
   // Returns the last known view at once, also while no server answers.
   GroupView view() const;

@@ -119,7 +119,8 @@ struct To {
   std::string name;      // the id or the key
   bool repeats = false;  // see idempotent()
 
-  // Marks the call as one that may run more than once, so that it is sent again after a broken connection.
+  // Marks the call as one that may run more than once, so that it is sent again after a broken connection, and a
+  // second after its member has left the view.
   To idempotent() const {
     To marked = *this;
     marked.repeats = true;

@@ -185,6 +185,8 @@ class WITAN_API Participant {
   // As run(), for replicas that keep data, in any placement.
   Result<> run_with_data(const std::stop_token& stop, const DataTransitionHandler& handler,
                          const DataOptions& options = {}) const;
+  // Returns the same participant, whose run() and run_with_data() call `on_start` on their thread after the first join.
+  [[nodiscard]] Participant with_start_notice(std::function<void()> on_start) const;
 
   // Returns the role of a replica that is in `state` or in an earlier state of the model, and in no transition. An
   // empty state means the first one. The next transition of the replica waits until the result is destroyed, so keep

@@ -133,6 +133,8 @@ class WITAN_API Service {
   // Waits until the latest view differs from `known`, and returns the latest view. Begin with an empty ServiceView.
   // Errors: Timeout if the wait ended; others if the servers refuse to let this client read the registry.
   Result<ServiceView> next(const ServiceView& known, const Wait& wait) const;
+  // The same without a waiting thread: calls `done` once, unless the result is destroyed before.
+  [[nodiscard]] Watch on_next(const ServiceView& known, Callback<ServiceView> done) const;
   // Copies all instances on the calling thread, as next() does.
   ServiceView view() const;
   // The view has all changes that were acknowledged before this span of time. A few seconds while servers answer.

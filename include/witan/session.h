@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <memory>
 
 #include "witan/client.h"
@@ -26,6 +27,14 @@ class WITAN_API Session {
 
   // The time for which the lease is certainly valid; zero while the session has no lease.
   std::chrono::nanoseconds remaining() const;
+
+  // Calls `on_loss` each time that the session loses its lease, except by its own end. The result does not keep the
+  // session alive.
+  [[nodiscard]] Watch watch_losses(std::function<void()> on_loss) const;
+
+  // Ends the session in the background, although objects still refer to it. All that it holds is lost, and calls that
+  // need a lease fail with Unavailable.
+  void close() const;
 
  private:
   friend class Client;

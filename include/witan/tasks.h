@@ -145,6 +145,9 @@ class WITAN_API TaskAttempt : public Holding {
   // one, the attempt fails when the handler returns. Takes two conditions and three changes of the servers' limits.
   Transaction completion(std::string result = {}) const;
 
+  // If this attempt fails by its handler, the next one starts after `pause` in place of the backoff.
+  void set_retry_pause(std::chrono::nanoseconds pause) const;
+
  private:
   friend struct library::TaskRun;
   TaskAttempt(std::shared_ptr<library::HoldingState> state, std::shared_ptr<library::TaskRun> run);
@@ -161,9 +164,9 @@ using TaskHandler = std::function<Result<std::string>(TaskAttempt&)>;
 using TaskRule = std::function<std::optional<size_t>(const TaskInfo& task, const std::vector<WorkerInfo>& workers)>;
 
 struct WorkOptions {
-  int capacity = 1;  // handlers that run at once, each on a thread of its own; 1,024 at most
-  std::vector<std::string> tags{};
-  std::string name{};  // for people and for rules, 100 bytes at most; empty: "<host>:<process id>"
+  int capacity = 1;                 // handlers that run at once, each on a thread of its own; 1,024 at most
+  std::vector<std::string> tags{};  // 1,024 at most
+  std::string name{};               // for people and for rules, 100 bytes at most; empty: "<host>:<process id>"
   // How long handlers may continue after the stop of work() was requested, before their stop tokens are asked to stop.
   std::chrono::nanoseconds grace{};
   // Used while this worker leads, so all workers should have the same rule. Runs on the thread of work(). Without a
@@ -243,6 +246,8 @@ class WITAN_API TaskQueue {
 
   // Waits until no task is waiting or running. Errors: Timeout.
   Result<TaskCounts> wait_all(const Wait& wait) const;
+  // The same without a waiting thread: calls `done` once, unless the result is destroyed before.
+  [[nodiscard]] Watch on_idle(Callback<TaskCounts> done) const;
   // Calls `on_change` with the present numbers, and then with later ones. Numbers that follow each other quickly may be
   // left out. An error is the last call: the servers refuse to let this client read the queue.
   [[nodiscard]] Watch observe(Callback<TaskCounts> on_change) const;
@@ -253,6 +258,8 @@ class WITAN_API TaskQueue {
   // credentials, and if the rule throws or returns a wrong index; Exhausted without threads or quota; Refused without
   // permissions; Unavailable or Exhausted if the last outcomes could not be stored.
   Result<> work(const std::stop_token& stop, const TaskHandler& handler, const WorkOptions& options = {}) const;
+  // Returns the same queue, whose work() calls `on_start` as a callback when the cluster has accepted the worker.
+  [[nodiscard]] TaskQueue with_start_notice(std::function<void()> on_start) const;
 
  private:
   std::shared_ptr<library::TaskQueueState> state_;

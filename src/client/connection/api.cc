@@ -133,7 +133,8 @@ void Api::keep_alive(const LeaseKeepAliveRequest& request, Duration timeout, Don
 }
 void Api::revoke(const LeaseRevokeRequest& request, Duration timeout, Done<LeaseRevokeResponse> done) {
   ++revoking_;
-  Done<LeaseRevokeResponse> counted = [this, done = std::move(done)](Result<LeaseRevokeResponse> response) mutable {
+  Done<LeaseRevokeResponse> counted = [this, release = releases_.begin(),
+                                       done = std::move(done)](Result<LeaseRevokeResponse> response) mutable {
     --revoking_;
     done(std::move(response));
   };

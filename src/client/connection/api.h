@@ -12,6 +12,7 @@
 #include "client/connection/channel.h"
 #include "client/connection/login.h"
 #include "client/connection/messages.h"
+#include "client/connection/releases.h"
 #include "client/connection/troubles.h"
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
@@ -102,6 +103,7 @@ class Api {
   WatchStream& watch_stream() const { return *watch_stream_; }  // used by Watch
   Login* login() const { return login_.get(); }                 // null without a user
   Troubles& troubles() { return troubles_; }
+  Releases& releases() { return releases_; }
   // The highest revision in any response so far. A state with a lower revision is stale.
   Revision revision() const { return revision_; }
   void saw(const ResponseHeader& header);
@@ -181,6 +183,7 @@ class Api {
   std::unique_ptr<Login> login_;
   Troubles troubles_{loop_};
   const std::unique_ptr<WatchStream> watch_stream_;
+  Releases releases_{loop_};
   Guard guard_;
 };
 

@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "client/connection/backoff.h"
+#include "client/connection/busy.h"
 #include "client/connection/synchronization/queue_rule.h"
 #include "foundation/env/loop.h"
 
@@ -128,6 +129,7 @@ class Queue::Attempt {
   void leave(Function<void()> left) {
     if (left) left_.push_back(std::move(left));
     if (std::exchange(leaving_, true)) return;
+    release_ = api().releases().begin();
     done_ = nullptr;
     loop().cancel(std::exchange(limit_timer_, 0));
     if (unresolved_) return;  // the answer to put() or resolve() shows whether there is a key
@@ -141,9 +143,10 @@ class Queue::Attempt {
   env::Loop& loop() const { return api().loop(); }
   void finish() { queue_.finish(ticket_); }  // destroys this object
 
+  // The obstacle is a key that the attempt watches, or an earlier attempt of the same session.
   void time_out() {
-    const std::optional<Error>& cause = session().last_error();
-    fail({Code::Timeout, rule_.obstacle + ", or no server answered in time" + (cause ? ": " + cause->message : "")});
+    const Attempt& first = *queue_.attempts_.at(queue_.lines_.at(line_).front());
+    fail(wait_ended(session(), rule_.obstacle, first.watch_ != nullptr || (first.holding_ && !first.leaving_)));
   }
 
   void begin_step() {
@@ -284,7 +287,7 @@ class Queue::Attempt {
     if (!verdict) return fail(std::move(verdict).error());
     if (const auto* granted = std::get_if<Granted>(&*verdict)) return hold(*granted);
     if (const auto* request = std::get_if<TxnRequest>(&*verdict)) return write(*request);
-    if (!patient_) return time_out();
+    if (!patient_) return fail(wait_ended(session(), rule_.obstacle, true));
     wait(std::get<Blocked>(*std::move(verdict)));
   }
 
@@ -360,6 +363,7 @@ class Queue::Attempt {
   bool looked_ = false;                 // the last verdict followed look(), not put()
   bool holding_ = false;
   bool leaving_ = false;
+  Releases::UnderWay release_;  // from leave() on
   std::string key_;
   LeaseId lease_ = 0;      // of key_; 0 while the session has none
   Revision created_ = 0;   // create revision of key_; 0: none is known

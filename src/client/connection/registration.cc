@@ -70,6 +70,7 @@ class Registration::Writer {
   }
   void close() {
     closed_ = true;
+    release_ = api_.releases().begin();
     ++wanted_;
     proceed();
   }
@@ -139,6 +140,7 @@ class Registration::Writer {
   bool keep_fence_ = false;  // a late request may exist that would succeed if the fence were deleted
   std::map<uint64_t, Waiter> waiters_;
   uint64_t last_waiter_ = 0;
+  Releases::UnderWay release_;  // from close() on
   env::Timer pause_;
   Backoff backoff_;
   Guard guard_;

@@ -15,6 +15,7 @@
 
 #include "client/connection/cache.h"
 #include "client/connection/login.h"
+#include "client/library/access.h"
 #include "client/library/boot_clock.h"
 #include "client/library/engine.h"
 #include "client/library/transaction_state.h"
@@ -175,6 +176,7 @@ class CacheState {
   Result<> wait_for(client::Revision revision, const Wait& wait);
 
   const std::string& prefix() const { return prefix_; }
+  const OnLoop<CacheFollower>& follower() const { return follower_; }
 
  private:
   const std::string prefix_;
@@ -235,5 +237,23 @@ std::chrono::nanoseconds Cache::age() const {
 }
 
 Result<> Cache::wait_for(Revision revision, const Wait& wait) const { return state_->wait_for(revision, wait); }
+
+Watch Cache::on_revision(Revision revision, Callback<void> done) const {
+  library::Engine& engine = state_->engine();
+  if (engine.refuse(done)) return {};
+  const auto cancelled = std::make_shared<std::atomic<bool>>(false);
+  auto deliver = [&engine, cancelled, callback = engine.adopt(std::move(done))](const Result<>& result) {
+    engine.call_back([cancelled, callback, result] {
+      if (!*cancelled) (*callback)(result);
+    });
+  };
+  auto subscribe = [state = state_, revision, deliver = std::move(deliver)](client::Api&) {
+    client::Cache& cache = state->follower().object().cache();
+    const client::Cache::WaitId id = cache.wait_for(revision, Instant::never(), deliver);
+    return std::make_unique<library::ForeignSubscription>([state, &cache, id] { cache.stop_waiting(id); });
+  };
+  return library::Access::watch(
+      std::make_shared<library::WatchState>(state_->follower().shared_engine(), cancelled, std::move(subscribe)));
+}
 
 }  // namespace witan

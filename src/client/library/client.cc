@@ -1,26 +1,20 @@
 #include "witan/client.h"
 
 #include <algorithm>
-#include <atomic>
 #include <memory>
 #include <utility>
 
 #include "client/connection/api.h"
 #include "client/connection/listing.h"
 #include "client/connection/messages.h"
-#include "client/connection/watch.h"
+#include "client/library/change_subscription.h"
 #include "client/library/engine.h"
+#include "client/library/entries.h"
 #include "client/library/transaction_state.h"
-#include "client/library/watch_state.h"
-#include "foundation/base/guard.h"
 
 namespace witan {
 namespace library {
 namespace {
-
-Entry to_entry(client::KeyValue kv) {
-  return {std::move(kv.key), std::move(kv.value), kv.create_revision, kv.mod_revision, kv.version};
-}
 
 Call<Entry> get_call(std::string key, Duration timeout) {
   return [key = std::move(key), timeout](client::Api& api, Done<Entry> done) {
@@ -64,75 +58,6 @@ Call<bool> erase_call(std::string key, Duration timeout) {
                      });
   };
 }
-
-// Delivers the changes of a range to the user. Lives on the loop. While the user is slow, the watch pauses, and later
-// continues from the next revision.
-class ChangeSubscription final : public Subscription {
- public:
-  ChangeSubscription(client::Api& api, client::WatchOptions options, Engine& engine, Cancelled cancelled,
-                     SharedCallback<Changes> on_changes)
-      : api_(api), engine_(engine), options_(std::move(options)), cancelled_(std::move(cancelled)),
-        on_changes_(std::move(on_changes)) {
-    watch();
-  }
-
- private:
-  static constexpr size_t kMostUndelivered = size_t{16} << 20;  // bytes of keys and values
-
-  void watch() {
-    watch_ = std::make_unique<client::Watch>(
-        api_, options_,
-        client::Watch::Handlers{.on_batch = [this](client::WatchBatch batch) { on_batch(std::move(batch)); },
-                                .on_end = [this](client::WatchEnd end) { deliver(std::move(end.error), 0); },
-                                .on_start = [this](client::Revision revision) { on_start(revision); }});
-  }
-
-  // Notifies the user of the revision at which a new watch starts.
-  void on_start(client::Revision revision) {
-    if (std::exchange(started_, true)) return;
-    deliver(Changes{.revision = revision}, 0);
-  }
-
-  void on_batch(client::WatchBatch batch) {
-    options_.start = batch.revision + 1;
-    options_.restores = api_.restores();
-    if (batch.events.empty()) return;
-    Changes changes{.revision = batch.revision};
-    size_t size = 0;
-    for (client::Event& event : batch.events) {
-      size += event.kv.key.size() + event.kv.value.size();
-      changes.changes.push_back({to_entry(std::move(event.kv)), event.type == client::EventType::Delete});
-    }
-    undelivered_ += size;
-    deliver(std::move(changes), size);
-    if (undelivered_ > kMostUndelivered) watch_.reset();
-  }
-
-  void deliver(Result<Changes> changes, size_t size) {
-    engine_.call_back([&engine = engine_, cancelled = cancelled_, on_changes = on_changes_,
-                       changes = std::move(changes),
-                       delivered = guard_.wrap([this, size] { on_delivered(size); })]() mutable {
-      if (*cancelled) return;
-      (*on_changes)(std::move(changes));
-      engine.post([delivered = std::move(delivered)](client::Api&) mutable { delivered(); });
-    });
-  }
-
-  void on_delivered(size_t size) {
-    undelivered_ -= size;
-    if (watch_ == nullptr && undelivered_ == 0) watch();
-  }
-
-  client::Api& api_;
-  Engine& engine_;
-  client::WatchOptions options_;  // `start` is the next revision, once there was a batch
-  const Cancelled cancelled_;
-  const SharedCallback<Changes> on_changes_;
-  std::unique_ptr<client::Watch> watch_;  // null while the user is slow
-  size_t undelivered_ = 0;                // bytes queued for the user's callback
-  bool started_ = false;
-  Guard guard_;
-};
 
 }  // namespace
 }  // namespace library
@@ -185,16 +110,9 @@ Transaction Client::transaction() const {
 }
 
 Watch Client::watch(std::string prefix, Callback<Changes> on_changes, Revision start) const {
-  if (engine_->refuse(on_changes)) return {};
-  const auto cancelled = std::make_shared<std::atomic<bool>>(false);
   const library::Keys keys = library::keys_with(prefix);
-  return Watch(std::make_shared<library::WatchState>(
-      engine_, cancelled,
-      [options = client::WatchOptions{.key = keys.first, .range_end = keys.end, .start = start}, &engine = *engine_,
-       cancelled, on_changes = engine_->adopt(std::move(on_changes))](client::Api& api) mutable {
-        return std::make_unique<library::ChangeSubscription>(api, std::move(options), engine, cancelled,
-                                                             std::move(on_changes));
-      }));
+  return library::watch_changes(engine_, {.key = keys.first, .range_end = keys.end, .start = start},
+                                std::move(on_changes));
 }
 
 }  // namespace witan

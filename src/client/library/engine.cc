@@ -83,7 +83,8 @@ Engine::~Engine() {
 
 std::optional<Error> Engine::refusal() const {
   if (forked()) {
-    return Error{Code::Unavailable, "the process was forked after the client was made; a child needs its own client"};
+    return Error{Code::Unavailable,
+                 "the process was forked after this object was made; the child needs its own client or session"};
   }
   if (exiting_) return Error{Code::Unavailable, "the process exits, and the client has closed its connection"};
   return start_error_;

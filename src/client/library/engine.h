@@ -148,7 +148,7 @@ class Engine {
   std::atomic<bool> exiting_ = false;
   std::shared_ptr<os::LoopThread> callbacks_;  // null if the thread could not be started
   LeaseStops stops_;
-  os::Network plain_{{.drops_undelivered = true}};
+  os::Network plain_{{.drops_undelivered = true, .closes_in_children = true}};
   std::optional<os::ClientNetwork> network_;  // none if the client could not be started
   std::optional<os::LoopThread> loop_;
   std::optional<BootLoop> boot_loop_;

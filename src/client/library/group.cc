@@ -10,6 +10,7 @@
 #include "client/library/boot_clock.h"
 #include "client/library/engine.h"
 #include "client/library/lease_stops.h"
+#include "client/library/view_waits.h"
 
 namespace witan {
 namespace library {
@@ -48,6 +49,19 @@ class LatestView {
     if (!differs()) return Error{Code::Timeout, "the wait ended before there was a new view of the group"};
     return checked_view();
   }
+
+  // Whether next() would return at once.
+  bool has_news(Revision number, std::optional<size_t> own_index) const {
+    const std::lock_guard lock(mutex_);
+    return error_ || view_.number != number || self() != own_index;
+  }
+  Result<GroupView> view_or_error() const {
+    const std::lock_guard lock(mutex_);
+    if (error_) return *error_;
+    return checked_view();
+  }
+
+  const ViewWaits waits;
 
  private:
   // Compares the clock with the deadline of the lease, because after a pause a thread can read a view before the loop
@@ -113,11 +127,13 @@ class GroupFollower {
     view.stop_token = stop_.get_token();
     if (view.self) stop_id_ = stops_.add(lease_, stop_);
     latest_->set(std::move(view), lease_);
+    latest_->waits.notify();
     request_stop(outdated, outdated_lease, outdated_id);
   }
 
   void on_end(Error error) {
     latest_->end(std::move(error));
+    latest_->waits.notify();
     stop_view();
   }
 
@@ -148,6 +164,12 @@ class GroupState {
 
   Engine& engine() const { return follower_.engine(); }
   LatestView& latest() const { return *latest_; }
+  Watch on_next(const GroupView& known, Callback<GroupView> done) const {
+    return latest_->waits.add<GroupView>(
+        follower_.shared_engine(),
+        [latest = latest_, number = known.number, self = known.self] { return latest->has_news(number, self); },
+        [latest = latest_] { return latest->view_or_error(); }, std::move(done));
+  }
   // Runs `task` on the loop. Has no effect in a forked child.
   void run(Function<void(client::Group&)> task) {
     if (engine().forked()) return;
@@ -179,6 +201,10 @@ Group& Group::operator=(Group&&) noexcept = default;
 Result<GroupView> Group::next(const GroupView& known, const Wait& wait) const {
   if (auto refused = state_->engine().refusal()) return *std::move(refused);
   return state_->latest().next(known, wait);
+}
+
+Watch Group::on_next(const GroupView& known, Callback<GroupView> done) const {
+  return state_->on_next(known, std::move(done));
 }
 
 GroupView Group::view() const { return state_->engine().forked() ? GroupView() : state_->latest().get(); }

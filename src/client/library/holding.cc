@@ -5,7 +5,9 @@
 
 #include <fmt/format.h>
 
+#include "client/connection/busy.h"
 #include "client/library/holding_state.h"
+#include "witan/causes.h"
 
 namespace witan {
 namespace library {
@@ -55,6 +57,10 @@ void HoldingState::release() {
 
 bool is_lost(const Error& error) {
   return error.code == Code::Refused && error.message.ends_with(library::kLostSuffix);
+}
+
+bool is_busy(const Error& error) {
+  return error.code == Code::Timeout && error.message.ends_with(client::kBusySuffix) && !is_handler_error(error);
 }
 
 Holding::Holding(std::shared_ptr<library::HoldingState> state) : state_(std::move(state)) {}

@@ -14,6 +14,7 @@
 #include "client/library/boot_clock.h"
 #include "client/library/engine.h"
 #include "client/library/session_state.h"
+#include "client/library/view_waits.h"
 #include "foundation/os/machine.h"
 
 namespace witan {
@@ -101,7 +102,19 @@ struct LatestInstances {
     const std::lock_guard lock(mutex);
     return current;
   }
+  bool has_news(uint64_t known) {
+    const std::lock_guard lock(mutex);
+    return refusal || current->number != known;
+  }
+  // A later view counts before a refusal.
+  Result<ServiceView> news(uint64_t known) {
+    std::unique_lock lock(mutex);
+    if (refusal && current->number == known) return *refusal;
+    lock.unlock();
+    return get()->view();
+  }
 
+  ViewWaits waits;
   client::Registry::FollowerId follower = 0;  // used on the loop only
   std::mutex mutex;                           // guards the fields below
   std::condition_variable_any changed;
@@ -133,7 +146,10 @@ class ServiceState {
         fallbacks_(std::move(fallbacks)), picker_(Rng(os::random_seed()), options_.zone) {
     if (engine().forked()) return;
     source_->run([latest = latest_, service = name_](client::Registry& all) {
-      latest->follower = all.follow(service, [latest](const auto& found) { latest->set(found); });
+      latest->follower = all.follow(service, [latest](const auto& found) {
+        latest->set(found);
+        latest->waits.notify();
+      });
     });
   }
   ~ServiceState() {
@@ -153,6 +169,12 @@ class ServiceState {
     }
     if (latest_->refusal) return *latest_->refusal;
     return Error{Code::Timeout, fmt::format("the wait ended before there was a new view of the service {}", name_)};
+  }
+
+  Watch on_next(uint64_t known, Callback<ServiceView> done) const {
+    return latest_->waits.add<ServiceView>(
+        source_->shared_engine(), [latest = latest_, known] { return latest->has_news(known); },
+        [latest = latest_, known] { return latest->news(known); }, std::move(done));
   }
 
   ServiceView view() const {
@@ -298,6 +320,9 @@ Service::Service(const Registry& source, std::string name, ServiceOptions option
 
 Result<ServiceView> Service::next(const ServiceView& known, const Wait& wait) const {
   return state_->next(known, wait);
+}
+Watch Service::on_next(const ServiceView& known, Callback<ServiceView> done) const {
+  return state_->on_next(known.number, std::move(done));
 }
 ServiceView Service::view() const { return state_->view(); }
 std::chrono::nanoseconds Service::age() const { return state_->age(); }

@@ -347,7 +347,7 @@ class ServerProcess {
   std::string endpoint_;  // of the proxy
   std::mutex mutex_;      // for process_
   pid_t process_ = 0;
-  os::Network network_;
+  os::Network network_{{.closes_in_children = true}};
   std::unique_ptr<Proxy> proxy_;  // used on the loop
   os::LoopThread loop_{"witan-server"};
 };

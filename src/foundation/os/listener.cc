@@ -15,6 +15,7 @@
 #include <boost/asio/ip/v6_only.hpp>
 
 #include "foundation/os/descriptor.h"
+#include "foundation/os/fork_closing.h"
 #include "foundation/os/loop_impl.h"
 #include "foundation/os/resources.h"
 #include "foundation/os/stream.h"
@@ -100,9 +101,17 @@ void refuse(Accepting& state) {
       std::exchange(state.refused_unlogged, 0), state.descriptors, state.options.spare_descriptors);
 }
 
+// As accept(2).
+int accept_one(Accepting& state) {
+  const ForkClosing closing(state.options.closes_in_children);
+  const int fd = ::accept4(state.acceptor.native_handle(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
+  closing.add(fd);
+  return fd;
+}
+
 void accept_some(const AcceptingRef& state) {
   for (int i = 0; i < kAcceptsPerTurn; ++i) {
-    const int fd = ::accept4(state->acceptor.native_handle(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    const int fd = accept_one(*state);
     if (fd >= 0) {
       state->back_off = {};
       Descriptor accepted(fd);
@@ -189,7 +198,9 @@ Result<env::Address> listen_on_tcp(const AcceptingRef& state, const env::Address
   const auto endpoint = TRY(endpoint_of(address, state->home.impl().context));
   error_code error;
   state->protocol = endpoint.protocol();
+  const ForkClosing closing(state->options.closes_in_children);
   state->acceptor.open(state->protocol, error);
+  closing.add(state->acceptor.native_handle());
   if (!error) close_on_exec(state->acceptor.native_handle());
   if (!error) state->acceptor.set_option(tcp::acceptor::reuse_address(true), error);
   if (!error && endpoint.address().is_v6()) {

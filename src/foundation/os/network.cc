@@ -12,6 +12,7 @@
 
 #include "foundation/base/check.h"
 #include "foundation/os/descriptor.h"
+#include "foundation/os/fork_closing.h"
 #include "foundation/os/listener.h"
 #include "foundation/os/loop_impl.h"
 #include "foundation/os/names.h"
@@ -64,6 +65,7 @@ using AttemptRef = std::shared_ptr<Attempt>;
 void try_next_address(const AttemptRef& attempt) {
   Loop& loop = attempt->loop;
   const auto socket = attempt->sockets.emplace(attempt->sockets.end(), loop.impl().context);
+  const ForkClosing closing(attempt->options.closes_in_children);
   socket->async_connect(attempt->untried.front(), [attempt, socket](const error_code& error) {
     const Loop::Impl::Turn turn(attempt->loop.impl());
     if (!attempt->done) return;  // timed out meanwhile, or another address was quicker
@@ -75,6 +77,7 @@ void try_next_address(const AttemptRef& attempt) {
     attempt->finish(fail(code, fmt::format("cannot connect to {}: {}", attempt->address.text(), error.message())));
   });
   close_on_exec(socket->native_handle());
+  closing.add(socket->native_handle());
   attempt->untried.pop_front();
   loop.cancel(std::exchange(attempt->head_start, 0));
   if (attempt->untried.empty()) return;

@@ -27,6 +27,8 @@ struct NetworkOptions {
   // A connection that is destroyed drops the bytes that its peer has not acknowledged. Otherwise the kernel keeps
   // sending these bytes, so that a request could arrive long after its caller has given up.
   bool drops_undelivered = false;
+  // The children of fork() get no TCP socket of this network.
+  bool closes_in_children = false;
   // A connection ends if the machine of its peer acknowledges neither bytes nor probes for this time, plus at most a
   // quarter. A peer that only does not read stays connected. 0: the system's limits, which are up to hours.
   Duration max_silence{};

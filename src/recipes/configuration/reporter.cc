@@ -44,6 +44,7 @@ class Reporter::Writer {
   }
   void close() {
     closed_ = true;
+    release_ = api_.releases().begin();
     proceed();
   }
 
@@ -72,6 +73,7 @@ class Reporter::Writer {
   bool doubt_ = false;          // a write may be executed late, because stored_ has not changed since
   bool late_creation_ = false;  // a write may be executed late if the key is deleted
   bool closed_ = false;
+  client::Releases::UnderWay release_;  // from close() on
   env::Timer pause_;
   client::Backoff backoff_;
   Guard guard_;

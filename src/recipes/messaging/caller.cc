@@ -52,6 +52,7 @@ void Caller::apply(const std::vector<Event>& events) {
     }
   }
   if (!changed) return;
+  plan_moves();
   // The first view is fresh, so a brief wait has no lag to wait for.
   const bool first = !std::exchange(has_view_, true);
   for (const CallId id : wait_ids()) {
@@ -202,6 +203,35 @@ void Caller::on_outcome(CallId id, Outcome outcome) {
     if (Directory::Entry* next = choose(call)) return attempt(id, call, *next);
   }
   finish(id, std::move(outcome));
+}
+
+bool Caller::is_orphan(const Call& call) {
+  if (!call.spec.idempotent || call.link == 0) return false;
+  const Directory::Entry* entry = directory_.find(call.member);
+  return entry == nullptr || entry->member.incarnation != call.incarnation;
+}
+
+void Caller::plan_moves() {
+  std::vector<CallId> orphans;
+  for (const auto& [id, call] : calls_) {
+    if (is_orphan(call)) orphans.push_back(id);
+  }
+  if (orphans.empty()) return;
+  loop_.call_at(loop_.now() + kFarewell, guard_.wrap([this, orphans = std::move(orphans)] {
+    for (const CallId id : orphans) move_orphan(id);
+  }));
+}
+
+void Caller::move_orphan(CallId id) {
+  const auto found = calls_.find(id);
+  if (found == calls_.end() || !is_orphan(found->second)) return;
+  Call& call = found->second;
+  call.tried.push_back(call.member);
+  Directory::Entry* next = loop_.now() < call.spec.deadline ? choose(call) : nullptr;
+  if (next == nullptr) return call.tried.pop_back();
+  const bool was_sent = links_.at(call.link)->abandon(id);
+  call.in_doubt = call.in_doubt || was_sent;
+  attempt(id, call, *next);
 }
 
 void Caller::expire(CallId id) {

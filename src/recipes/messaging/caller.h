@@ -47,6 +47,9 @@ class Caller {
   static constexpr Duration kAvoidance = seconds(1);           // of a member that is overloaded, late or unreachable
   // A call waits this long for a missing member, because the member may know of its join before this caller does.
   static constexpr Duration kViewLag = milliseconds(500);
+  // An idempotent call waits this long for a member that has left the view, because a member that leaves in order
+  // still answers. The call then moves to another member, because one that has lost its lease may hang for ever.
+  static constexpr Duration kFarewell = seconds(1);
 
   struct Identity {
     std::string group;
@@ -110,6 +113,12 @@ class Caller {
   Link& link_to(Directory::Entry& entry);
   void end_attempt(Call& call, const Outcome& outcome);
   void on_outcome(CallId id, Outcome outcome);
+  // Whether the call is idempotent, and waits for a member that has left the view.
+  bool is_orphan(const Call& call);
+  // Calls move_orphan() for the present orphans after kFarewell.
+  void plan_moves();
+  // Sends an orphan to another member. Without another member, the call keeps waiting.
+  void move_orphan(CallId id);
   void expire(CallId id);
   void finish(CallId id, Outcome outcome);
 

@@ -147,6 +147,21 @@ TEST_F(Calls, UnknownOutcomeIsRetriedOnlyIfIdempotent) {
   EXPECT_EQ(runs(), 3);
 }
 
+TEST_F(Calls, OnlyAnIdempotentCallLeavesAMemberThatIsOutOfTheView) {
+  Node& hung = add("a");
+  hung.holds = true;
+  const Pending once = begin({.target = Target::Any}, seconds(30));
+  const Pending again = begin({.target = Target::Any, .idempotent = true}, seconds(30));
+  loop.run_until([&] { return hung.runs == 2; });
+  caller.apply({{.kind = Event::Kind::Left, .members = {member("a")}}});
+  loop.run_for(2 * Caller::kFarewell);
+  EXPECT_EQ(hung.cancelled, 0);  // there is no other member yet
+  add("b");
+  EXPECT_EQ(end(again), "b");
+  hung.release();
+  EXPECT_EQ(end(once), "a");
+}
+
 TEST_F(Calls, ErrorOfAHandlerIsNeverRetried) {
   add("a");
   add("b");

@@ -138,6 +138,11 @@ Status status_of(Fate fate, const Error& error) {
       .message = std::string(fate == Fate::Ran ? kRanPrefix : kNotRunPrefix).append(error.message, 0, kMaxStatusText)};
 }
 
+// The first prefix decides, because the handler's own text may quote another call.
+bool quotes_handler(std::string_view message) {
+  return message.starts_with("member ") && message.find(kRanPrefix) < message.find(kNotRunPrefix);
+}
+
 Outcome outcome_of(const Status& status) {
   const auto* row = std::ranges::find(kCodeRows, status.code, &CodeRow::second);
   const Code code = row == kCodeRows.end() ? Code::Unknown : row->first;

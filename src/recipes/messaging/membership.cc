@@ -59,7 +59,9 @@ Membership::Membership(client::Session& session, const Follower& follower, Membe
 void Membership::leave(Task done) {
   left_ = true;
   session_.unlisten(listener_);
-  drop_attempt(std::move(done));
+  drop_attempt([release = session_.api().releases().begin(), done = std::move(done)]() mutable {
+    if (done) done();
+  });
 }
 
 std::string Membership::obstacle() const {

@@ -150,6 +150,7 @@ void Participant::on_entered(const Result<client::Place>& place) {
       handlers_.replicas,
       [this](const Result<>& progress) { progress ? reconcile_.schedule() : abort(progress.error()); });
   handlers_.on_notice(fmt::format("{} has joined {}", options_.id, keys_.name()));
+  if (handlers_.on_start) std::exchange(handlers_.on_start, nullptr)();
 }
 
 // The registration of a crashed program ends with its lease. A registration that lasts belongs to a second program.

@@ -45,6 +45,7 @@ class Participant {
     Function<void(std::string)> on_notice;
     // The last callback, after stop() or after an error that a retry would repeat. No handler runs any more.
     Function<void(Result<>)> on_end;
+    Task on_start = nullptr;  // runs once, when the participant has joined for the first time
   };
 
   // `session` must outlive the participant.

@@ -80,6 +80,7 @@ Result<> check_format(const wire::JsonDocument& document, uint32_t highest = kFo
 
 // The pause after the last one of `record.attempts`.
 milliseconds backoff_of(const Record& record) {
+  if (record.pause) return *record.pause;
   // 22 doublings take even one millisecond above kLongestBackoff.
   const milliseconds first = record.policy.backoff;
   const uint32_t doublings = std::clamp(record.attempts, 1U, 23U) - 1;
@@ -129,6 +130,7 @@ Result<> check(const Record& record) {
   TRY(check_policy(record.policy));
   TRY(check_size(record.data_size, kMaxData));
   TRY(check_span("delay", record.delay, milliseconds(0)));
+  if (record.pause) TRY(check_span("pause", *record.pause, milliseconds(0)));
   if (!record.lost_on.empty() && !lease_of(record.lost_on)) return fail(Code::Invalid, "lost_on names no worker");
   if (record.after.size() > kMaxDependencies) {
     return fail(Code::Invalid, fmt::format("a task can wait for {} tasks at most: wait for groups of tasks through "
@@ -147,7 +149,7 @@ Result<> check(const WorkerRecord& worker) {
     return fail(Code::Invalid, fmt::format("the capacity of a worker must be between 1 and {}", kMaxCapacity));
   }
   TRY(check_name("the name of a worker", worker.name, kMaxName));
-  return client::check_tags(worker.tags, kMaxTags, kMaxName);
+  return client::check_tags(worker.tags, kMaxWorkerTags, kMaxName);
 }
 
 Result<> check(const ScheduleRecord& schedule) {
@@ -168,6 +170,7 @@ std::string encode(const Record& record) {
   out.optional("not_before_ms", record.not_before.ms).optional("ended_ms", record.ended.ms);
   out.optional("worker", record.worker).optional("worker_name", record.worker_name).optional("error", record.error);
   out.optional("delay_ms", record.delay.count()).optional("lost_on", record.lost_on);
+  if (record.pause) out.field("pause_ms", record.pause->count());
   return out.close('}').take();
 }
 
@@ -193,6 +196,7 @@ Result<Record> decode_record(std::string_view bytes) {
                 .error = root["error"].text(),
                 .delay = milliseconds(read_ms(root["delay_ms"])),
                 .lost_on = root["lost_on"].text()};
+  if (const wire::Json pause = root["pause_ms"]) record.pause = milliseconds(read_ms(pause));
   TRY(document.check());
   TRY(check(record));
   return record;
@@ -200,7 +204,11 @@ Result<Record> decode_record(std::string_view bytes) {
 
 std::string encode(const WorkerRecord& worker) {
   wire::JsonWriter out;
-  out.open('{').field("format", kFormat).field("name", worker.name).optional("tags", worker.tags);
+  out.open('{').field("format", kFormat).field("name", worker.name);
+  // Release 0.3 ignores a worker with more than kMaxTags in `tags`, and could then lead beside that worker.
+  const auto more = worker.tags.begin() + static_cast<ptrdiff_t>(std::min(worker.tags.size(), kMaxTags));
+  out.optional("tags", std::vector(worker.tags.begin(), more))
+      .optional("more_tags", std::vector(more, worker.tags.end()));
   out.field("capacity", worker.capacity).optional("clock_ms", worker.clock.ms);
   if (worker.reads != kFormat) out.field("reads", worker.reads);
   return out.close('}').take();
@@ -215,6 +223,7 @@ Result<WorkerRecord> decode_worker(std::string_view bytes) {
                       .capacity = root["capacity"].number<uint32_t>(),
                       .clock = {read_ms(root["clock_ms"])},
                       .reads = root["reads"].number(kFormat)};
+  for (std::string& tag : root["more_tags"].texts()) worker.tags.push_back(std::move(tag));
   TRY(document.check());
   TRY(check(worker));
   return worker;
@@ -271,6 +280,7 @@ Result<uint64_t> decode_limit(std::string_view bytes) {
 Record ended(Record record, State state, WallTime now) {
   record.state = state;
   record.ended = now;
+  record.pause.reset();
   if (state != State::Cancelled) record.lost_on.clear();
   record.worker.clear();
   return record;
@@ -281,8 +291,9 @@ Record failed(Record record, std::string_view error, WallTime now) {
   return ended(std::move(record), State::Failed, now);
 }
 
-Record attempt_failed(Record record, std::string_view error, WallTime now) {
+Record attempt_failed(Record record, std::string_view error, WallTime now, std::optional<milliseconds> pause) {
   if (record.attempts >= record.policy.max_attempts) return failed(std::move(record), error, now);
+  record.pause = pause;
   record.not_before = now + backoff_of(record);
   record.lost_on.clear();
   record.state = State::Waiting;

@@ -22,6 +22,7 @@ inline constexpr size_t kMaxDependencies = 100;
 inline constexpr size_t kMaxId = 200;    // bytes
 inline constexpr size_t kMaxName = 100;  // bytes of a tag, and of the name of a worker or schedule
 inline constexpr size_t kMaxTags = 32;
+inline constexpr size_t kMaxWorkerTags = 1024;                // a worker of Python has a tag for each function
 inline constexpr size_t kMaxError = 1200;                     // bytes; a longer text is cut
 inline constexpr size_t kMaxScheduleData = size_t{64} << 10;  // less than kMaxData, because the leader holds the data
 inline constexpr int64_t kMaxAttempts = 1'000'000;
@@ -65,6 +66,7 @@ struct Record {
   milliseconds delay{};       // from the submission to `not_before`
   // The worker that has vanished during the last attempt. A running task with this field runs alone.
   std::string lost_on{};
+  std::optional<milliseconds> pause{};  // the last failed attempt has asked for this pause in place of the backoff
 
   friend bool operator==(const Record&, const Record&) = default;
 };
@@ -128,8 +130,8 @@ std::optional<Period> period_of(const Record& record);
 
 Record ended(Record record, State state, WallTime now);
 Record failed(Record record, std::string_view error, WallTime now);
-// The task waits for its backoff, or fails if the attempt was the last one.
-Record attempt_failed(Record record, std::string_view error, WallTime now);
+// The task waits for `pause` or else its backoff, or fails if the attempt was the last one.
+Record attempt_failed(Record record, std::string_view error, WallTime now, std::optional<milliseconds> pause = {});
 // As attempt_failed(), for a running task whose worker has vanished.
 Record attempt_lost(const Record& record, WallTime now);
 // Moves the end of period_of().

@@ -35,6 +35,23 @@ TEST(TaskRecords, HaveTheDocumentedFormat) {
   EXPECT_EQ(decode_schedule(encode(schedule)), schedule);
 }
 
+TEST(TaskRecords, PauseOfAHandlerReplacesOneBackoff) {
+  const Record paused = attempt_failed({.attempts = 1}, "later", {5}, seconds(90));
+  EXPECT_EQ(decode_record(encode(paused)), paused);
+  EXPECT_EQ(paused.not_before.ms, 90'005);
+  EXPECT_EQ(period_of(paused).value_or(Period()).length, seconds(90));
+  EXPECT_EQ(attempt_failed(paused, "no", {5}).not_before.ms, 1005);
+}
+
+TEST(TaskRecords, TagsOfAWorkerBeyondTheReleasedLimitHaveTheirOwnField) {
+  WorkerRecord worker{.name = "w", .tags = std::vector<std::string>(kMaxTags, "a")};
+  worker.tags.emplace_back("b");
+  EXPECT_TRUE(encode(worker).contains(R"("a"],"more_tags":["b"])"));
+  EXPECT_EQ(decode_worker(encode(worker)), worker);
+  worker.tags.resize(kMaxWorkerTags + 1, "c");
+  EXPECT_FALSE(check(worker));
+}
+
 TEST(TaskRecords, OnlySchedulesWithOptionsHaveTheSecondFormat) {
   const auto stored = [](const char* when, Overlap overlap) {
     const ScheduleRecord schedule{.timetable = Timetable::parse(when).value(), .overlap = overlap};

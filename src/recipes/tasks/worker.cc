@@ -164,6 +164,7 @@ void Worker::check_place() {
     session_.queue().leave(std::exchange(ticket_, 0));
     return later([this] { enter(); });
   }
+  if (handlers_.on_start) std::exchange(handlers_.on_start, nullptr)();
   if (leader_ != nullptr || *ages_.begin() != own) return;
   leader_ = std::make_unique<Leader>(api_, keys_,
                                      LeaderOptions{.fence = {own.second, Condition::Kind::CreatedAt, own.first},
@@ -394,7 +395,7 @@ void Worker::finish(RunId id, Outcome outcome) {
     case Outcome::Kind::Hopeless: return end_with(id, failed(record, outcome.text, now));
     case Outcome::Kind::Failed: break;
   }
-  end_with(id, attempt.interrupted ? given_back(record) : attempt_failed(record, outcome.text, now));
+  end_with(id, attempt.interrupted ? given_back(record) : attempt_failed(record, outcome.text, now, outcome.pause));
 }
 
 void Worker::release(RunId id) {

@@ -45,7 +45,8 @@ struct Outcome {
     Hopeless,  // fails the task without further attempts
   };
   Kind kind = Kind::Done;
-  std::string text{};  // the result or the error
+  std::string text{};                   // the result or the error
+  std::optional<milliseconds> pause{};  // after Failed, in place of the backoff
 };
 
 struct WorkerOptions {
@@ -68,6 +69,7 @@ class Worker {
     // The last callback, after stop() or after an error that a retry would repeat. No handler runs any more.
     Function<void(Result<>)> on_end;
     AskRule rule = nullptr;
+    Task on_start = nullptr;  // runs once, when the worker has read its own registration
   };
 
   // `session` must outlive the worker.

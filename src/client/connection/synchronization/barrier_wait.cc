@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "client/connection/api.h"
+#include "client/connection/busy.h"
 #include "client/connection/synchronization/rules.h"
 
 namespace witan::client {
@@ -42,7 +43,7 @@ void BarrierWait::begin(Instant limit) {
   env::Loop& loop = session_.api().loop();
   patient_ = limit > loop.now();
   if (!patient_) limit = loop.now() + kBarrierRequestTimeout;
-  if (limit != Instant::never()) limit_timer_ = loop.call_at(limit, [this] { time_out(); });
+  if (limit != Instant::never()) limit_timer_ = loop.call_at(limit, [this] { time_out(watch_ != nullptr); });
   listener_ = session_.listen({.on_lost = [this](LeaseId) { on_lost(); }, .on_granted = {}, .on_renewed = {}});
   begin_step();
   session_.queue().after_releases(family_.prefix, step_->wrap([this] { round_ ? mark() : read(); }));
@@ -103,7 +104,7 @@ void BarrierWait::on_read(const RangeResponse& response) {
     if (newest == nullptr || kv.create_revision > newest->create_revision) newest = &kv;
   }
   if (newest == nullptr) return end(outcome(response));
-  patient_ ? watch(newest->key) : time_out();
+  patient_ ? watch(newest->key) : time_out(true);
 }
 
 // The result of a wait that has no key in its way.
@@ -162,9 +163,9 @@ void BarrierWait::begin_step() {
   watch_.reset();
 }
 
-void BarrierWait::time_out() {
-  end(Error{Code::Timeout, fmt::format("{} {}, or no server answered in time", family_.name,
-                                       round_ ? "has participants that have not left" : "is closed")});
+void BarrierWait::time_out(bool saw_obstacle) {
+  end(wait_ended(session_, family_.name + (round_ ? " has participants that have not left" : " is closed"),
+                 saw_obstacle));
 }
 
 void BarrierWait::end(Result<> result) {

@@ -62,7 +62,7 @@ class BarrierWait {
   void read_present();
   void on_error(const Error& error, void (BarrierWait::*step)());
   void begin_step();
-  void time_out();
+  void time_out(bool saw_obstacle);
   void end(Result<> result);
 
   Session& session_;

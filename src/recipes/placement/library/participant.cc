@@ -72,6 +72,9 @@ class ParticipantRun {
     const auto on_notice = [this](std::string line) {
       if (state_.options.on_notice) executor_.post([this, line = std::move(line)] { state_.options.on_notice(line); });
     };
+    const auto on_start = [this] {
+      if (state_.on_start) executor_.post([this] { state_.on_start(); });
+    };
     const auto on_model = [this, &gate](const placement::Model& model) {
       gate.set_model(model);
       resting_ = model.name(model.resting());
@@ -80,7 +83,8 @@ class ParticipantRun {
             .controller = executor_.controller_handlers(session(), state_.options.control),
             .on_model = on_model,
             .on_notice = on_notice,
-            .on_end = [this](Result<> result) { executor_.end(std::move(result)); }};
+            .on_end = [this](Result<> result) { executor_.end(std::move(result)); },
+            .on_start = on_start};
   }
 
   // The holding needs no audit of its key, because the participant has one.
@@ -150,9 +154,9 @@ Result<> run_participant(ParticipantState& state, const std::stop_token& stop, c
                                         .keeps_data = data.has_value()};
   if (given.controls) options.controller = TRY(controller_options(given.control, given.id));
   if (stop.stop_requested()) return {};
-  if (state.runs.exchange(true)) return fail(Code::Refused, "the participant runs already");
+  if (state.runs->exchange(true)) return fail(Code::Refused, "the participant runs already");
   const Result<> result = ParticipantRun(state, handler).run(stop, std::move(options));
-  state.runs = false;
+  *state.runs = false;
   return result;
 }
 
@@ -172,6 +176,13 @@ Transition::Transition(Role role, std::string from, std::string to, TransitionRe
 
 Participant::Participant(const Session& session, const std::string& name, ParticipantOptions options)
     : state_(std::make_shared<library::ParticipantState>(library::Access::state(session), name, std::move(options))) {}
+
+Participant Participant::with_start_notice(std::function<void()> on_start) const {
+  Participant participant = *this;
+  participant.state_ = std::make_shared<library::ParticipantState>(*state_);
+  participant.state_->on_start = std::move(on_start);
+  return participant;
+}
 
 Result<> Participant::run(const std::stop_token& stop, const TransitionHandler& handler) const {
   const std::shared_ptr<library::ParticipantState> state = state_;

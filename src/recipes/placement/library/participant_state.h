@@ -2,6 +2,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -39,7 +40,8 @@ class ParticipantState {
   const Result<placement::Keys> keys;
   const ParticipantOptions options;
   const std::shared_ptr<PartitionGate> gate = std::make_shared<PartitionGate>();
-  std::atomic<bool> runs = false;
+  const std::shared_ptr<std::atomic<bool>> runs = std::make_shared<std::atomic<bool>>(false);
+  std::function<void()> on_start;  // may be empty; differs between the copies that with_start_notice() makes
 };
 
 }  // namespace witan::library

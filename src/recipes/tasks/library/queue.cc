@@ -132,10 +132,10 @@ std::string_view task_state_name(TaskState state) { return tasks::state_name(sta
 
 TaskQueue::TaskQueue(const Session& session, const std::string& name)
     : state_(std::make_shared<library::TaskQueueState>(library::Access::state(session)->shared_engine(),
-                                                       library::Access::state(session), name)) {}
+                                                       library::Access::state(session), tasks::Keys(name))) {}
 
 TaskQueue::TaskQueue(const Client& client, const std::string& name)
-    : state_(std::make_shared<library::TaskQueueState>(library::Access::engine(client), nullptr, name)) {}
+    : state_(std::make_shared<library::TaskQueueState>(library::Access::engine(client), nullptr, tasks::Keys(name))) {}
 
 Result<SubmittedTask> TaskQueue::submit(TaskSpec task) const {
   return state_->engine->wait(library::submit_task_call(state_, std::move(task)));
@@ -207,6 +207,17 @@ Result<TaskCounts> TaskQueue::wait_all(const Wait& wait) const {
         if (!counts || counts->waiting + counts->running == 0) mailbox->put(std::move(counts));
       });
   return mailbox->take(wait).value_or(Error{Code::Timeout, "the wait ended before all tasks did"});
+}
+
+Watch TaskQueue::on_idle(Callback<TaskCounts> done) const {
+  if (state_->engine->refuse(done)) return {};
+  const library::Cancelled cancelled = library::new_task_flag();
+  auto on_counts = [deliver = library::to_task_callback(*state_->engine, cancelled, std::move(done))](
+                       Result<TaskCounts> counts) mutable {
+    const bool is_over = !counts || counts->waiting + counts->running == 0;
+    if (is_over && deliver) std::exchange(deliver, nullptr)(std::move(counts));
+  };
+  return library::observe_task_counts(*state_, cancelled, std::move(on_counts));
 }
 
 Watch TaskQueue::observe(Callback<TaskCounts> on_change) const {

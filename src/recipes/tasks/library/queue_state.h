@@ -1,6 +1,7 @@
 // TaskQueueState: the state that the handles of one TaskQueue share.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -15,8 +16,8 @@ namespace witan::library {
 class TaskQueueState {
  public:
   TaskQueueState(const std::shared_ptr<Engine>& the_engine, std::shared_ptr<SessionState> the_session,
-                 const std::string& name)
-      : engine(the_engine), session(std::move(the_session)), keys(name),
+                 tasks::Keys the_keys)
+      : engine(the_engine), session(std::move(the_session)), keys(std::move(the_keys)),
         producer(engine, [keys = keys, timeout = engine->timeout()](client::Api& api) {
           return std::make_unique<tasks::Producer>(api, keys, timeout);
         }) {}
@@ -25,6 +26,7 @@ class TaskQueueState {
   const std::shared_ptr<SessionState> session;  // null: the queue was made from a Client
   const tasks::Keys keys;
   OnLoop<tasks::Producer> producer;
+  std::shared_ptr<const std::function<void()>> on_start;  // may be null; set before the state is shared
 };
 
 using SharedTaskQueue = std::shared_ptr<TaskQueueState>;

@@ -2,6 +2,7 @@
 #include <atomic>
 #include <condition_variable>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -41,7 +42,8 @@ struct TaskRun {
   const std::string data;
   const WallTime wall_start;  // only the loop has a wall clock
   const Instant start = boot_now();
-  std::atomic<bool> completes_itself = false;  // the handler has called completion()
+  std::atomic<bool> completes_itself = false;                // the handler has called completion()
+  std::atomic<milliseconds> retry_pause = milliseconds(-1);  // negative: the backoff applies
 };
 
 namespace {
@@ -108,8 +110,8 @@ struct TaskCrew {
 // One call of work().
 class TaskWork {
  public:
-  TaskWork(std::shared_ptr<SessionState> session, const tasks::Keys& keys, const TaskHandler& handler)
-      : session_(std::move(session)), keys_(keys), handler_(handler) {}
+  TaskWork(std::shared_ptr<SessionState> session, const TaskQueueState& queue, const TaskHandler& handler)
+      : session_(std::move(session)), keys_(queue.keys), on_start_(queue.on_start), handler_(handler) {}
   // The worker is destroyed before the session, because the loop runs its tasks in order.
   ~TaskWork() {
     end(*crew_, {});
@@ -170,6 +172,9 @@ class TaskWork {
         .on_interrupt = [&crew, &stops](auto id) { stops.add(0, crew.holdings.at(id)->stop); },
         .on_lost = [&crew](auto id) { crew.holdings.at(id)->release(); },
         .on_end = [&crew](Result<> result) { end(crew, std::move(result)); }};
+    if (on_start_ != nullptr) {
+      made.on_start = [this] { session_->engine().call_back([notice = on_start_] { (*notice)(); }); };
+    }
     if (!asks) return made;
     made.rule = [&crew](tasks::Offer offer, Function<void(std::vector<tasks::Choice>)> answer) {
       const std::lock_guard lock(crew.mutex);
@@ -207,6 +212,7 @@ class TaskWork {
       const auto& [holding, run] = *next;
       TaskAttempt attempt = TaskRun::attempt(holding, run);
       tasks::Outcome outcome = run_task_handler(handler_, attempt, *run);
+      if (const milliseconds pause = run->retry_pause; pause >= milliseconds(0)) outcome.pause = pause;
       tell([&crew = *crew_, id = run->id, outcome = std::move(outcome)](tasks::Worker& worker) mutable {
         worker.finish(id, std::move(outcome));
         crew.holdings.extract(id).mapped()->release();
@@ -237,6 +243,7 @@ class TaskWork {
 
   const std::shared_ptr<SessionState> session_;
   const tasks::Keys& keys_;
+  const std::shared_ptr<const std::function<void()>> on_start_;  // may be null
   const TaskHandler& handler_;
   const std::shared_ptr<TaskCrew> crew_ = std::make_shared<TaskCrew>();
   std::vector<std::thread> threads_;
@@ -266,6 +273,17 @@ Transaction TaskAttempt::completion(std::string result) const {
   return made;
 }
 
+void TaskAttempt::set_retry_pause(std::chrono::nanoseconds pause) const {
+  run_->retry_pause = std::chrono::ceil<milliseconds>(Wait(pause).limit());
+}
+
+TaskQueue TaskQueue::with_start_notice(std::function<void()> on_start) const {
+  TaskQueue queue = *this;
+  queue.state_ = std::make_shared<library::TaskQueueState>(state_->engine, state_->session, state_->keys);
+  if (on_start) queue.state_->on_start = state_->engine->adopt(std::move(on_start));
+  return queue;
+}
+
 Result<> TaskQueue::work(const std::stop_token& stop, const TaskHandler& handler, const WorkOptions& options) const {
   constexpr Duration kDefaultTtl = seconds(10);  // that of Session
   if (auto refused = state_->engine->refusal()) return *std::move(refused);
@@ -280,7 +298,7 @@ Result<> TaskQueue::work(const std::stop_token& stop, const TaskHandler& handler
   if (stop.stop_requested()) return {};
   auto session = state_->session;
   if (session == nullptr) session = std::make_shared<library::SessionState>(state_->engine, kDefaultTtl);
-  return library::TaskWork(std::move(session), state_->keys, handler).run(stop, std::move(checked), options.rule);
+  return library::TaskWork(std::move(session), *state_, handler).run(stop, std::move(checked), options.rule);
 }
 
 }  // namespace witan

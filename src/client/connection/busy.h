@@ -1,0 +1,24 @@
+// The two errors of a wait for other programs that has reached its limit.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "client/connection/session.h"
+#include "foundation/base/result.h"
+
+namespace witan::client {
+
+// The text carries the difference, because the binary interface leaves no room for a further field of Error.
+inline constexpr std::string_view kBusySuffix = ", and the wait has ended";
+
+// `was_seen`: the last answer of a server has shown the obstacle. That answer counts only while the servers work.
+inline Error wait_ended(const Session& session, const std::string& obstacle, bool was_seen) {
+  const auto& cause = session.last_error();
+  if (was_seen && !cause && session.api().channel().connected()) {
+    return {Code::Timeout, obstacle + std::string(kBusySuffix)};
+  }
+  return {Code::Timeout, obstacle + ", or no server answered in time" + (cause ? ": " + cause->message : "")};
+}
+
+}  // namespace witan::client

@@ -1,0 +1,89 @@
+// The waits that take no thread, and the ends of sessions, against a real server.
+#include <chrono>
+#include <cstdlib>
+#include <future>
+#include <memory>
+#include <optional>
+#include <tuple>
+#include <utility>
+
+#include <gtest/gtest.h>
+
+#include "witan/causes.h"
+#include "witan/exit.h"
+#include "witan/keys.h"
+#include "witan/tasks.h"
+#include "witan/testing.h"
+#include "witan/witan.h"
+
+namespace witan::callback_forms_test {
+
+using namespace std::chrono_literals;
+
+// A second call of the callback throws, which ends the process.
+template <class T>
+struct Awaited {
+  Callback<T> callback() const {
+    return [shared = promise](Result<T> result) { shared->set_value(std::move(result)); };
+  }
+  Result<T> get() const { return promise->get_future().get(); }
+
+  std::shared_ptr<std::promise<Result<T>>> promise = std::make_shared<std::promise<Result<T>>>();
+};
+
+class CallbackFormsTest : public ::testing::Test {
+ protected:
+  static void SetUpTestSuite() {
+    ::setenv("WITAN_BIN", WITAN_BUILT_BIN, 0);  // NOLINT(concurrency-mt-unsafe): no test runs yet
+  }
+
+  testing::Server server;
+  Client client{server.endpoint(), {.timeout = 30s}};
+  Session session{client, 600s};
+};
+
+TEST_F(CallbackFormsTest, EachWaitForAViewEndsOnceUnlessItIsDropped) {
+  const Group observer(client, "/g");
+  const Service web(Registry(client), "web");
+  const Awaited<GroupView> members;
+  const Awaited<ServiceView> instances;
+  const GroupView empty = observer.next({}, 30s).value();
+  std::ignore = observer.on_next(empty, members.callback());
+  const Watch of_group = observer.on_next(empty, members.callback());
+  const Watch of_service = web.on_next(web.next({}, 30s).value(), instances.callback());
+  const Group member(client, "/g", {});
+  const Registration instance(session, "web", {.address = "127.0.0.1", .port = 80});
+  EXPECT_EQ(members.get().value().members.size(), 1U);
+  EXPECT_EQ(instances.get().value().instances.size(), 1U);
+  member.leave();
+  EXPECT_TRUE(await_releases(client, 30s));
+}
+
+TEST_F(CallbackFormsTest, WaitsOutliveTheirCacheAndQueue) {
+  const Awaited<void> cached;
+  const Awaited<TaskCounts> idle;
+  ASSERT_TRUE(TaskQueue(client, "/q").submit({.id = "a"}));
+  const Watch of_cache = Cache(client, "/").on_revision(client.put("/k", "").value() + 1, cached.callback());
+  const Watch of_queue = TaskQueue(client, "/q").on_idle(idle.callback());
+  ASSERT_TRUE(TaskQueue(client, "/q").cancel("a"));
+  EXPECT_TRUE(cached.get());
+  EXPECT_EQ(idle.get().value().cancelled, 1U);
+}
+
+TEST_F(CallbackFormsTest, ClosedSessionFreesItsLockAndReportsNoLoss) {
+  const Watch losses = session.watch_losses([] { ADD_FAILURE() << "the end of a session is no loss"; });
+  const Result<Lock> lock = Mutex(session, "/l").lock(30s);
+  EXPECT_TRUE(is_busy(Mutex(session, "/l").lock(0s).error()));
+  session.close();
+  ASSERT_TRUE(await_releases(client, 30s));
+  EXPECT_TRUE(list_page(client, {.prefix = "/l/"}).value().entries.empty());
+  EXPECT_EQ(Mutex(session, "/l").lock(30s).error().code, Code::Unavailable);
+}
+
+TEST_F(CallbackFormsTest, SwapAndPopReturnThePreviousValue) {
+  EXPECT_EQ(swap_value(client, "/k", "1").value(), std::nullopt);
+  EXPECT_EQ(swap_value(client, "/k", "2").value().value_or(Entry()).value, "1");
+  EXPECT_EQ(pop_key(client, "/k").value().value_or(Entry()).value, "2");
+}
+
+}  // namespace witan::callback_forms_test
