@@ -1,20 +1,18 @@
-"""The empty task of bench/python.py. Celery imports this module; as a script, it is a worker of Witan."""
+"""The function of bench/python.py, as a task of Celery and of Witan. The workers of both import this module."""
 
 import os
-import sys
 
 import celery  # type: ignore[import-not-found]
 
 import witan
 
 app = celery.Celery(broker=os.environ["BENCH_REDIS"], backend=os.environ["BENCH_REDIS"])
+queue = witan.Client(os.environ["BENCH_WITAN"]).queue("/tasks")
 
 
-def nothing() -> None:
-    pass
+def add(first: int, second: int) -> int:
+    return first + second
 
 
-empty = app.task(nothing, name="empty")
-
-if __name__ == "__main__":
-    witan.Client(sys.argv[1]).queue("/tasks").worker(capacity=int(sys.argv[2]))(lambda task: nothing()).run()
+on_celery = app.task(add, name="add")
+on_witan = queue.task(add)

@@ -70,20 +70,22 @@ def start(stack: contextlib.ExitStack, *words: str, program: str | None = None) 
     stack.callback(process.terminate)
 
 
-def tasks(client: witan.Client, endpoints: str, folder: pathlib.Path, rounds: int) -> Rows:
+def tasks(endpoints: str, folder: pathlib.Path, rounds: int) -> Rows:
     """One thread submits each task with a call of its own, and then fetches each result."""
     port = harness.Port()
-    os.environ.update(BENCH_REDIS=f"redis://{port.address}", C_FORCE_ROOT="1")
-    empty, queue = importlib.import_module("_python_worker").empty, client.queue("/tasks")
+    os.environ.update(BENCH_REDIS=f"redis://{port.address}", BENCH_WITAN=endpoints, C_FORCE_ROOT="1")
+    add = importlib.import_module("_python_worker")
+
+    def check(sums: list[int]) -> None:
+        if sums != list(range(1, TASKS + 1)):
+            raise RuntimeError("a task has a wrong result")
 
     def on_witan() -> None:
-        for task in [queue.submit() for _ in range(TASKS)]:
-            if queue.wait(task.id, 120).state != "done":
-                raise RuntimeError("a task has failed")
+        check([task.result(120) for task in [add.on_witan.submit(number, 1) for number in range(TASKS)]])
 
     def on_celery(pool: str) -> None:
-        for result in [empty.apply_async(queue=pool) for _ in range(TASKS)]:
-            result.get(120)
+        submitted = [add.on_celery.apply_async((number, 1), queue=pool) for number in range(TASKS)]
+        check([task.get(120) for task in submitted])
 
     with contextlib.ExitStack() as stack:
         # The name of Debian's program selects the server.
@@ -104,7 +106,7 @@ def tasks(client: witan.Client, endpoints: str, folder: pathlib.Path, rounds: in
             "always",
             program="redis-check-rdb",
         )
-        start(stack, sys.executable, "_python_worker.py", endpoints, str(CONCURRENCY))
+        start(stack, sys.executable, "-m", "witan", "worker", "_python_worker:queue", f"--capacity={CONCURRENCY}")
         for pool in ("prefork", "solo"):
             flags = f"-A _python_worker worker -P {pool} -Q {pool} -n {pool} -c {CONCURRENCY} --without-gossip"
             start(stack, sys.executable, "-W", "ignore", "-m", "celery", *flags.split())
@@ -122,7 +124,7 @@ def tasks(client: witan.Client, endpoints: str, folder: pathlib.Path, rounds: in
 
 
 def memory(client: witan.Client) -> Rows:
-    """Each step makes 100 calls: with a handler, an error, a lock, a write, an event, a thread, and from a cache."""
+    """Each step makes 100 calls: with a handler, an error, a lock, a write, an event, a wait, and from a cache."""
     session = client.session()
     node, cache, changes = session.messenger("/group", id="a"), client.cache("/k"), client.watch("/k")
     node.handler("echo")(lambda request: request.body)
@@ -158,7 +160,7 @@ def main() -> None:
         parts = {
             "memory": memory(client),
             "locks": locks(client, folder, options.rounds),
-            "tasks": tasks(client, cluster.endpoints, folder, options.rounds),
+            "tasks": tasks(cluster.endpoints, folder, options.rounds),
         }
         rows = dict(row for part, made in parts.items() if options.only in (None, part) for row in made)
     _servers.progress("")

@@ -26,7 +26,7 @@ examples:
   ./dev cluster 3                 three members on this machine, until Ctrl-C
   ./dev demo                      an application on three members, whose leaders are killed
   ./dev install ~/witan           the server, the command line, completions and the C++ client library
-  ./dev package                   Debian packages, an archive, an image and the Python wheel, in build/packages
+  ./dev package                   Debian packages, an archive, an image and the Python wheels, in build/packages
   ./dev test                      all tests that must pass before a commit
   ./dev test raft                 the unit tests of the module raft
   ./dev test Lease                every test whose name contains "Lease"

@@ -59,16 +59,7 @@ def python_tool(name: str) -> Path:
 
 def biome() -> Path:
     """The path of Biome, which formats and lints web/. Installs it from conda-forge, because Debian 12 lacks it."""
-    prefix = ROOT / "build" / f"biome-{BIOME_VERSION}"
-    if not (prefix / "bin" / "biome").exists():
-        if not shutil.which("micromamba"):
-            raise Failed("Biome comes from conda-forge, and micromamba is not in PATH; install micromamba")
-        say(f"installing Biome in {prefix}")
-        places = ["--root-prefix", str(ROOT / "build" / "micromamba"), "--prefix", str(prefix)]
-        package = ["--override-channels", "--channel", "conda-forge", f"biome={BIOME_VERSION}"]
-        if not passes(["micromamba", "create", "--yes", "--quiet", *places, *package]):
-            raise Failed("Biome could not be installed from conda-forge; the reason is above")
-    return prefix / "bin" / "biome"
+    return virtual_environments.from_conda_forge(ROOT / "build" / f"biome-{BIOME_VERSION}", "biome", BIOME_VERSION)
 
 
 def check_web(*options: str) -> bool:

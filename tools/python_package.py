@@ -13,10 +13,16 @@ from project import ROOT, Failed, passes, say
 PYTHON = f"python{sys.version_info.major}.{sys.version_info.minor}"
 BUILD = ROOT / "build" / "python"
 SITE = BUILD / "site"  # the installed package, for PYTHONPATH
+STABLE_ABI = "3.12"  # the wheel of this Python also serves all later ones
 
 
-def tools() -> Path:
-    return virtual_environments.with_packages(BUILD / "tools", ROOT / "tools" / "wheel_requirements.txt")
+def tools(*, stable_abi: bool = False) -> Path:
+    folder, python = (BUILD / STABLE_ABI, stable_abi_python()) if stable_abi else (BUILD, sys.executable)
+    return virtual_environments.with_packages(folder / "tools", ROOT / "tools" / "wheel_requirements.txt", python)
+
+
+def stable_abi_python() -> Path:
+    return virtual_environments.from_conda_forge(BUILD / STABLE_ABI / "conda", "python", STABLE_ABI)
 
 
 def site_of_tools() -> Path:
@@ -35,16 +41,17 @@ def release_build() -> Path:
     return Path(project.build_dir("release"))
 
 
-def plain_wheel(built: Path) -> Path:
+def plain_wheel(built: Path, *, stable_abi: bool = False) -> Path:
     """Returns a wheel with the programs of the folder `built`, which needs the libraries of this system."""
     say("building the Python package")
-    folder = BUILD / "plain"
+    build = BUILD / STABLE_ABI if stable_abi else BUILD
+    folder, pip = build / "plain", tools(stable_abi=stable_abi) / "pip"
     shutil.rmtree(folder, ignore_errors=True)
     defined = {"WITAN_BUILT": built, "CMAKE_CXX_COMPILER": os.environ.get("CXX", "clang++-19"),
                "CMAKE_CXX_COMPILER_LAUNCHER": ROOT / "cmake" / "compile.sh"}
-    settings = [f"build-dir={BUILD / 'cmake'}", *(f"cmake.define.{name}={value}" for name, value in defined.items())]
+    settings = [f"build-dir={build / 'cmake'}", *(f"cmake.define.{name}={value}" for name, value in defined.items())]
     flags = [f"--config-settings={setting}" for setting in settings]
-    if not passes([tools() / "pip", "wheel", "--no-build-isolation", "--no-deps", "--wheel-dir", folder, *flags, ROOT]):
+    if not passes([pip, "wheel", "--no-build-isolation", "--no-deps", "--wheel-dir", folder, *flags, ROOT]):
         raise Failed("the Python package was not built; the reason is above")
     return next(folder.glob("*.whl"))
 
@@ -65,10 +72,10 @@ def with_libraries(wheel: Path, built: Path, folder: Path, *flags: str) -> Path:
     path = f"PATH={tools()}:{os.environ['PATH']}"  # for patchelf
     if not passes(["env", path, "auditwheel", "repair", *flags, "--wheel-dir", folder, wheel]):
         raise Failed("the libraries were not added to the wheel; the reason is above")
-    return next(folder.glob("*.whl"))
+    return next(folder.glob(wheel.name.rpartition("-")[0] + "-*.whl"))  # only the platform has changed
 
 
-def portable_wheel(folder: Path) -> Path:
+def portable_wheel(folder: Path, *, stable_abi: bool = False) -> Path:
     """Writes a wheel for systems that are at least as new as this one."""
     built = release_build()
-    return with_libraries(plain_wheel(built), built, folder)
+    return with_libraries(plain_wheel(built, stable_abi=stable_abi), built, folder)

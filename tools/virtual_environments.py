@@ -1,18 +1,32 @@
-"""The tools of ./dev that come from PyPI, because Debian 12 lacks them."""
+"""The tools of ./dev that come from PyPI or conda-forge, because Debian 12 lacks them."""
 
+import shutil
 import sys
 from pathlib import Path
 
-from project import Failed, passes, say
+from project import ROOT, Failed, passes, say
 
 
-def with_packages(folder: Path, requirements: Path) -> Path:
+def with_packages(folder: Path, requirements: Path, python: str | Path = sys.executable) -> Path:
     """Installs the requirements at the first use and after their change. Returns the folder of the programs."""
     installed = folder / requirements.name
     if not installed.exists() or installed.read_text() != requirements.read_text():
         say(f"installing {requirements.name} in {folder}")
-        created = passes([sys.executable, "-m", "venv", "--clear", folder])
+        created = passes([python, "-m", "venv", "--clear", folder])
         if not created or not passes([folder / "bin" / "pip", "install", "--no-compile", "-r", requirements]):
             raise Failed(f"{requirements.name} could not be installed from PyPI; the reason is above")
         installed.write_text(requirements.read_text())
     return folder / "bin"
+
+
+def from_conda_forge(prefix: Path, program: str, version: str) -> Path:
+    """Installs the package of that name at the first use. Returns the path of the program."""
+    if not (prefix / "bin" / program).exists():
+        if not shutil.which("micromamba"):
+            raise Failed(f"{program} {version} comes from conda-forge, and micromamba is not in PATH; install it")
+        say(f"installing {program} {version} in {prefix}")
+        places = ["--root-prefix", str(ROOT / "build" / "micromamba"), "--prefix", str(prefix)]
+        package = ["--override-channels", "--channel", "conda-forge", f"{program}={version}"]
+        if not passes(["micromamba", "create", "--yes", "--quiet", *places, *package]):
+            raise Failed(f"{program} {version} could not be installed from conda-forge; the reason is above")
+    return prefix / "bin" / program

@@ -9,12 +9,10 @@
 #include <tuple>
 #include <utility>
 #include "python/native/question.h"
+#include "python/native/threads.h"
 #include "witan/holding.h"
 
 namespace witan::python {
-
-// Runs `task` on a new thread that receives no signals. Throws ExhaustedError.
-void run_on_thread(std::function<void()> task);
 
 // Reads the first parameters of the tuple `Parameters`.
 template <class Parameters, size_t... kIndex>
@@ -74,11 +72,17 @@ class Binding {
   // For a function that waits, and so runs on a thread of its own. Python gets a Channel with its result.
   template <class R, class... P>
   Binding& on_thread(const char* name, Result<R> (T::*function)(P...) const) {
-    return bind_thread<P...>(name, function);
+    return bind_thread<P...>(name, function, run_on_thread);
   }
   template <class R, class Self, class... P>
   Binding& on_thread(const char* name, Result<R> (*function)(Self&, P...)) {
-    return bind_thread<P...>(name, function);
+    return bind_thread<P...>(name, function, run_on_thread);
+  }
+
+  // The same for a function that the client's timeout ends, and that calls no handler.
+  template <class R, class... P>
+  Binding& in_pool(const char* name, Result<R> (T::*function)(P...) const) {
+    return bind_thread<P...>(name, function, run_in_pool);
   }
 
   // Adds the functions of the base Holding.
@@ -135,14 +139,17 @@ class Binding {
   }
 
   template <class... P>
-  Binding& bind_thread(const char* name, auto function) {
-    class_.def(name, [function](const Handle<T>& self, const nb::args& given) {
+  Binding& bind_thread(const char* name, auto function, void (*run)(std::function<void()>)) {
+    class_.def(name, [function, run](const Handle<T>& self, const nb::args& given) {
       Handle<Channel> channel = make_handle<Channel>();
       const Sender sender = channel.owned->sender();
       auto arguments = read_arguments<std::tuple<P...>>({sender->stop_token()}, given, std::index_sequence_for<P...>());
-      run_on_thread([function, object = self.owned, sender, arguments = std::move(arguments)]() mutable {
+      run([function, object = self.owned, sender, arguments = std::move(arguments)]() mutable {
+        if (sender->has_ended()) return;  // cancelled before its turn
         try {
-          post_value(*sender, call(function, *object, std::move(arguments)));
+          auto result = call(function, *object, std::move(arguments));
+          object.reset();  // so that Python ends the object at once by dropping its own reference
+          post_value(*sender, std::move(result));
         } catch (const std::exception& error) {
           post_value(*sender, Error{Code::Unknown, error.what()});
         }
@@ -159,6 +166,7 @@ void bind_configuration(nb::module_& module);
 void bind_coordination(nb::module_& module);
 void bind_keys(nb::module_& module);
 void bind_messages(nb::module_& module);
+void bind_notices(nb::module_& module);
 void bind_placement(nb::module_& module);
 void bind_registry(nb::module_& module);
 void bind_tasks(nb::module_& module);

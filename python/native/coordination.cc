@@ -37,7 +37,7 @@ void bind_coordination(nb::module_& module) {
       .made_from<Session, std::string>()
       .later("campaign", &Election::campaign)
       .later("observe", &Election::observe);
-  Binding<Leadership>(module, "Leadership").as_holding().on_thread("proclaim", &Leadership::proclaim);
+  Binding<Leadership>(module, "Leadership").as_holding().in_pool("proclaim", &Leadership::proclaim);
   Binding<Counter>(module, "Counter")
       .made_from<Session, std::string>()
       .later("add", &Counter::add)
@@ -45,7 +45,7 @@ void bind_coordination(nb::module_& module) {
   Binding<Group>(module, "Group")
       .made_from<Client, std::string, Membership>()
       .made_from<Client, std::string>("observe")
-      .on_thread("next", &Group::next)
+      .later("on_next", &Group::on_next)
       .now("view", &Group::view)
       .now("age", &Group::age)
       .now("update", &Group::update)

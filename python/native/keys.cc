@@ -1,12 +1,13 @@
 // Clients, sessions, transactions and caches.
+#include "witan/keys.h"
 #include <optional>
 #include <string>
 #include <utility>
 #include "python/native/binding.h"
 #include "witan/cache.h"
 #include "witan/context.h"
+#include "witan/exit.h"
 #include "witan/session.h"
-#include "witan/troubles.h"
 
 namespace witan::python {
 
@@ -24,8 +25,10 @@ Transaction& add_put(Transaction& transaction, std::string key, std::string valu
   return transaction.put(std::move(key), std::move(value));
 }
 
-Watch watch_keys(const Client& client, std::string prefix, Revision start, Callback<Changes> on_changes) {
-  return client.watch(std::move(prefix), std::move(on_changes), start);
+// Selects the form with a callback among the overloads of a free function.
+template <class... P>
+auto with_callback(void (*function)(const Client&, P...)) {
+  return function;
 }
 
 }  // namespace
@@ -43,12 +46,15 @@ void bind_keys(nb::module_& module) {
       .later("list", &Client::list)
       .later("erase", &Client::erase)
       .later("put", put_key)
+      .later("page", with_callback(list_page))
+      .later("swap", with_callback(swap_value))
+      .later("pop", with_callback(pop_key))
+      .later("await_releases", with_callback(await_releases))
       .later("watch", watch_keys)
-      .now("transaction", &Client::transaction)
-      .now("watch_troubles", watch_troubles);
-  const Binding<Watch> watch(module, "Watch");
+      .now("transaction", &Client::transaction);
   Binding<Session>(module, "Session")
       .made_from<Client, std::chrono::nanoseconds>()
+      .now("close", &Session::close)
       .now("remaining", &Session::remaining);
   Binding<Transaction>(module, "Transaction")
       .now("if_unchanged", &Transaction::if_unchanged)
@@ -65,7 +71,7 @@ void bind_keys(nb::module_& module) {
       .now("list", &Cache::list)
       .now("revision", &Cache::revision)
       .now("age", &Cache::age)
-      .on_thread("wait_for", &Cache::wait_for);
+      .later("on_revision", &Cache::on_revision);
 }
 
 }  // namespace witan::python

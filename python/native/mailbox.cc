@@ -40,7 +40,25 @@ void Mailbox::end() {
   if (is_inherited()) return;
   std::unique_lock lock(mutex_);
   has_ended_ = true;
+  const std::function<void()> on_end = std::exchange(on_end_, nullptr);
   ring_bells(std::move(lock));
+  if (on_end) on_end();
+}
+
+bool Mailbox::has_ended() {
+  if (is_inherited()) return true;
+  const std::lock_guard lock(mutex_);
+  return has_ended_;
+}
+
+void Mailbox::when_ended(std::function<void()> on_end) {
+  if (is_inherited()) return;
+  std::unique_lock lock(mutex_);
+  if (has_ended_) {
+    lock.unlock();
+    return on_end();
+  }
+  on_end_.swap(on_end);
 }
 
 void Mailbox::request_stop() {

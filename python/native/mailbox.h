@@ -64,6 +64,9 @@ class Mailbox {
   void post(Letter letter);
   // The letters that have arrived can still be read.
   void end();
+  bool has_ended();
+  // Calls `on_end` in end(), or at once if the mailbox has ended. Replaces an earlier function.
+  void when_ended(std::function<void()> on_end);
   // Asks the sender to stop.
   void request_stop();
   // Ends the mailbox, destroys its letters, and asks the sender to stop.
@@ -81,6 +84,7 @@ class Mailbox {
   std::deque<Letter> letters_;
   size_t bytes_ = 0;  // the sum over letters_
   bool has_ended_ = false;
+  std::function<void()> on_end_;
   std::vector<std::shared_ptr<Bell>> bells_;
 };
 

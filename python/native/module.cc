@@ -1,9 +1,6 @@
 // The module witan._native, and its classes that belong to no recipe.
-#include <csignal>
 #include <functional>
 #include <memory>
-#include <system_error>
-#include <thread>
 #include <utility>
 #include "python/native/binding.h"
 #include "witan/exit.h"
@@ -18,7 +15,9 @@ nb::object read_channel(const Handle<Channel>& channel, const Handle<Bell>& bell
   Mailbox& mailbox = *channel.owned->mailbox;
   const Mailbox::News news = mailbox.read(bell.owned, peeks);
   if (news.letter) return nb::make_tuple(news.letter->open());
-  if (mailbox.is_inherited()) raise_error({Code::Unavailable, "the process was forked; a child needs its own client"});
+  if (mailbox.is_inherited())
+    raise_error(
+        {Code::Unavailable, "the process was forked after this stream or runner began; the child needs its own"});
   return news.has_ended ? nb::object(nb::tuple()) : nb::none();
 }
 
@@ -82,25 +81,12 @@ void bind_module(nb::module_& module) {
       .later("wait", notify_of_stop)
       .now("is_set", +[](const std::stop_token& self) { return self.stop_requested(); });
   for (const auto bind : {bind_process, bind_keys, bind_coordination, bind_messages, bind_tasks, bind_configuration,
-                          bind_placement, bind_registry}) {
+                          bind_placement, bind_registry, bind_notices}) {
     bind(module);
   }
 }
 
 }  // namespace
-
-void run_on_thread(std::function<void()> task) {
-  try {
-    std::thread([task = std::move(task)] {
-      sigset_t all;
-      sigfillset(&all);
-      pthread_sigmask(SIG_BLOCK, &all, nullptr);
-      task();
-    }).detach();
-  } catch (const std::system_error&) {
-    raise_error({Code::Exhausted, "the process can start no more threads"});
-  }
-}
 
 }  // namespace witan::python
 

@@ -1,5 +1,6 @@
 // Placements, their participants and their routers.
 #include "witan/placement.h"
+#include <chrono>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -42,8 +43,8 @@ auto data_of_transition(const DataTransition& self) {
   return std::tuple(self.origin(), self.epoch(), self.held_epoch(), self.online_holders(), self.ticket());
 }
 
-Result<Route> find_route(const Router& router, std::string_view key, const Wait& wait) {
-  return router.find(key, wait);
+Result<Route> find_route(const Router& router, std::string_view key) {
+  return router.find(key, std::chrono::seconds(0));
 }
 
 }  // namespace
@@ -51,31 +52,32 @@ Result<Route> find_route(const Router& router, std::string_view key, const Wait&
 void bind_placement(nb::module_& module) {
   Binding<Placement>(module, "Placement")
       .made_from<Client, std::string>()
-      .on_thread("ensure", &Placement::ensure)
-      .on_thread("settings", &Placement::settings)
-      .on_thread("prefer", &Placement::prefer)
-      .on_thread("remove", &Placement::remove)
-      .on_thread("status", &Placement::status)
-      .on_thread("data_status", &Placement::data_status)
-      .on_thread("plan", &Placement::plan)
+      .in_pool("ensure", &Placement::ensure)
+      .in_pool("settings", &Placement::settings)
+      .in_pool("prefer", &Placement::prefer)
+      .in_pool("remove", &Placement::remove)
+      .in_pool("status", &Placement::status)
+      .in_pool("data_status", &Placement::data_status)
+      .in_pool("plan", &Placement::plan)
       .on_thread("drain", &Placement::drain)
-      .on_thread("enable", &Placement::enable)
-      .on_thread("reset", &Placement::reset)
-      .on_thread("accept_loss", &Placement::accept_loss)
-      .on_thread("accept_data_loss", &Placement::accept_data_loss)
+      .in_pool("enable", &Placement::enable)
+      .in_pool("reset", &Placement::reset)
+      .in_pool("accept_loss", &Placement::accept_loss)
+      .in_pool("accept_data_loss", &Placement::accept_data_loss)
       .on_thread("control", &Placement::control)
       .on_thread("update", update_placement);
   Binding<HolderSet>(module, "HolderSet")
       .made_from<Placement, int, Revision>()
       .on_thread("replicate", &HolderSet::replicate)
-      .on_thread("admit", &HolderSet::admit)
-      .on_thread("remove", &HolderSet::remove)
-      .on_thread("read", &HolderSet::read);
+      .in_pool("admit", &HolderSet::admit)
+      .in_pool("remove", &HolderSet::remove)
+      .in_pool("read", &HolderSet::read);
   Binding<Participant>(module, "Participant")
       .made_from<Session, std::string, ParticipantOptions>()
       .on_thread("run", &Participant::run)
       .on_thread("run_with_data", &Participant::run_with_data)
       .on_thread("work", &Participant::work)
+      .now("with_start_notice", &Participant::with_start_notice)
       .now("enter", &Participant::enter)
       .now("handle", &Participant::handle);
   Binding<Role>(module, "Role").as_holding().now("partition", &Role::partition).now("state", &Role::state);
@@ -83,9 +85,9 @@ void bind_placement(nb::module_& module) {
   bind_transition<DataTransition>(module, "DataTransition").now("data", data_of_transition);
   Binding<Router>(module, "Router")
       .made_from<Client, std::string>()
-      .on_thread("find", find_route)
-      .on_thread("partitions", &Router::partitions)
-      .on_thread("replicas", &Router::replicas)
+      .now("find", find_route)
+      .in_pool("partitions", &Router::partitions)
+      .in_pool("replicas", &Router::replicas)
       .later("subscribe", &Router::subscribe)
       .later("call", &Router::call)
       .later("scatter", &Router::scatter);

@@ -84,7 +84,7 @@ size_t bytes_in(const T& value) {
   size_t bytes = 0;
   if constexpr (std::is_same_v<T, std::string>) {
     bytes = value.size();
-  } else if constexpr (kIs<T, Result> && !std::is_same_v<T, Result<>>) {
+  } else if constexpr (kIs<T, std::optional> || (kIs<T, Result> && !std::is_same_v<T, Result<>>)) {
     bytes = value ? bytes_in(*value) : 0;
   } else if constexpr (kIs<T, std::vector>) {
     for (const auto& item : value) bytes += sizeof(item) + bytes_in(item);

@@ -19,11 +19,11 @@ void bind_registry(nb::module_& module) {
   Binding<Registration>(module, "Registration")
       .made_from<Session, std::string, Instance, Probe>()
       .now("set_health", &Registration::set_health)
-      .on_thread("confirm", &Registration::confirm);
+      .in_pool("confirm", &Registration::confirm);
   Binding<Registry>(module, "Registry").made_from<Client>();
   Binding<Service>(module, "Service")
       .made_from<Registry, std::string, ServiceOptions, std::vector<Service>>()
-      .on_thread("next", &Service::next)
+      .later("on_next", &Service::on_next)
       .now("pick", pick_instance)
       .now("view", &Service::view)
       .now("age", &Service::age)

@@ -1,6 +1,7 @@
 #include "python/native/scalars.h"
 
 #include <cmath>
+#include "witan/causes.h"
 #include "witan/holding.h"
 #include "witan/wait.h"
 
@@ -41,7 +42,7 @@ std::chrono::nanoseconds read_duration(nb::handle value) {
 }
 
 void raise_type_error(const char* expected, nb::handle value) {
-  PyErr_Format(PyExc_TypeError, "expected %s, not %s", expected, Py_TYPE(value.ptr())->tp_name);
+  PyErr_Format(PyExc_TypeError, "expected %s, not %s", expected, nb::inst_name(value).c_str());
   throw nb::python_error();
 }
 
@@ -49,7 +50,11 @@ nb::object exception_for(const Error& error) {
   const nb::object errors = nb::module_::import_("witan.errors");
   nb::object kind = errors.attr("BY_CODE")[static_cast<int>(error.code)];
   if (is_lost(error)) kind = errors.attr("LostError");
-  return kind(checked(PyUnicode_DecodeUTF8(error.message.data(), std::ssize(error.message), "backslashreplace")));
+  nb::object exception =
+      kind(checked(PyUnicode_DecodeUTF8(error.message.data(), std::ssize(error.message), "backslashreplace")));
+  if (is_handler_error(error)) exception.attr("ran") = true;
+  if (is_busy(error)) exception.attr("busy") = true;
+  return exception;
 }
 
 void raise_error(const Error& error) {

@@ -24,7 +24,8 @@ void bind_tasks(nb::module_& module) {
       .later("unschedule", &TaskQueue::unschedule)
       .later("wait", &TaskQueue::wait)
       .later("observe", &TaskQueue::observe)
-      .on_thread("wait_all", &TaskQueue::wait_all)
+      .later("on_idle", &TaskQueue::on_idle)
+      .now("with_start_notice", &TaskQueue::with_start_notice)
       .on_thread("work", &TaskQueue::work);
   Binding<TaskAttempt>(module, "TaskAttempt")
       .as_holding()
@@ -32,6 +33,7 @@ void bind_tasks(nb::module_& module) {
       .now("data", &TaskAttempt::data)
       .now("attempt", &TaskAttempt::attempt)
       .now("generation", &TaskAttempt::generation)
+      .now("set_retry_pause", &TaskAttempt::set_retry_pause)
       .now("completion", &TaskAttempt::completion);
   module.def("partition_task_id", [](const nb::args& given) {
     return to_python(partition_task_id(Reader().read<int>(given[0]), read_bytes(given[1])));

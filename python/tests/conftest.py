@@ -4,10 +4,19 @@ import textwrap
 
 import pytest
 
+import witan
+
 
 @pytest.fixture
 def client(witan_client):
     return witan_client
+
+
+@pytest.fixture
+def own(witan_server):
+    made = witan.AsyncClient(witan_server.endpoint)
+    yield made
+    made.close()
 
 
 @pytest.fixture
@@ -18,7 +27,7 @@ def session(client):
 
 @pytest.fixture
 def script(witan_server, tmp_path):
-    """Starts a Python program that has `client` and `session`."""
+    """Starts a Python program that has `client` and `session`. Later Pythons warn of each fork beside threads."""
     started = []
 
     def start(text):
@@ -30,7 +39,7 @@ def script(witan_server, tmp_path):
         )
         started.append(
             subprocess.Popen(
-                [sys.executable, "-u", "-X", "dev", file],
+                [sys.executable, "-u", "-X", "dev", "-W", "ignore:This process:DeprecationWarning", file],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.PIPE,

@@ -12,13 +12,6 @@ import witan
 from waiting import eventually
 
 
-@pytest.fixture
-def own(witan_server):
-    made = witan.AsyncClient(witan_server.endpoint)
-    yield made
-    made.close()
-
-
 def test_a_cancelled_await_leaves_no_lock_and_no_waiter(client, own):
     session, rng, outcomes = own.session(600), random.Random(1), []
     attempts = (

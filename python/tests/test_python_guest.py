@@ -8,6 +8,7 @@ import time
 import pytest
 
 import witan
+from helpers import ends_quietly
 from waiting import eventually
 
 WAITS = [
@@ -35,12 +36,6 @@ BUSY = """
     for _ in range(3):
         entered.acquire()
 """
-
-
-def ends_quietly(process, code=0):
-    output, errors = process.communicate(timeout=60)
-    assert (process.returncode, errors) == (code, "")
-    return output
 
 
 @pytest.mark.parametrize("wait", WAITS)
@@ -85,7 +80,7 @@ def test_a_forked_child_leaves_its_parent_alone(script):
             + """
     for _ in range(10):
         if os.fork() == 0:
-            for call in (lambda: client.get('/k'), queue.wait_all, lambda: next(client.watch('/')), node.members):
+            for call in (lambda: session.lock('/k'), session.counter('/n').add, lambda: node.call('x'), node.members):
                 try:
                     call()
                 except witan.UnavailableError:

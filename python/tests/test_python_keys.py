@@ -31,6 +31,28 @@ def test_keys_keep_any_bytes_and_transactions_obey_their_conditions(client, sess
     eventually(lambda: client.get("/leased") is None)
 
 
+def test_pages_show_one_revision_also_if_they_exceed_a_response(client):
+    for number in range(12):
+        client.put(f"/p/{number:02}", bytes(1 << 20))
+    client.put("/q", "")
+    expected, first = client.list("/p/"), client.page("/p/", limit=9)
+    client.delete("/p/11")
+    second = client.page("/p/", after=first.entries[-1].key, limit=3, revision=first.revision)
+    assert (len(first.entries), first.more, second.more) == (9, True, False)
+    assert first.entries + second.entries == expected and client.page("/p/", after="/z").entries == []
+    with pytest.raises(witan.InvalidError):
+        client.page("/p/", limit=0)
+
+
+def test_changes_have_previous_values_and_the_ends_of_revisions(client):
+    with client.watch_key("/k", previous=True) as one, client.watch("/k") as many:
+        assert client.swap("/k", "1") is None
+        client.transaction().put("/k", "2").put("/k2", "").commit()
+        assert (client.swap("/k", "3").value, client.pop("/k").value, client.pop("/k")) == (b"2", b"3", None)
+        assert [(old := one.next(30).previous) and old.value for _ in range(4)] == [None, b"1", b"2", b"3"]
+        assert [many.next(30).ends_revision for _ in range(5)] == [True, False, True, True, True]
+
+
 def test_a_slow_reader_gets_each_change_once_across_a_restart(client, witan_server):
     with client.watch("/w/") as changes:
         with pytest.raises(TimeoutError):

@@ -2,6 +2,7 @@
 
 import ast
 import dataclasses
+import importlib.metadata
 import inspect
 import os
 import re
@@ -15,6 +16,8 @@ import demo
 import harness
 import lint
 import python_package
+import python_reference
+import virtual_environments
 import witan
 from library_package import run
 
@@ -30,6 +33,19 @@ async def types(own: witan.AsyncClient) -> None:
     assert_type(session.config("c", bytes.decode).value, str)
     assert_type(await own.watch("k").next(), witan.Change)
     client.put("k", 1)  # type: ignore[arg-type]
+    own.put("k", "forgotten")  # type: ignore[unused-coroutine]
+    await own.close()
+
+    @client.queue("q").task
+    def length(text: str) -> int:
+        return len(text)
+    @own.queue("q").task(max_attempts=1)
+    async def half(number: int) -> float:
+        return number / 2
+    assert_type(length("a") + length.options(delay=1).submit("a").result(), int)
+    assert_type(await (await half.submit(1)).result() + await half(1), float)
+    length.submit(1)  # type: ignore[arg-type]
+    half.submit(1)  # type: ignore[unused-coroutine]
 """
 # Runs in a network namespace, because the server takes its default ports.
 SERVE_AND_RUN = """
@@ -60,10 +76,15 @@ def test_each_public_name_has_a_docstring():
     assert [one for one in classes + methods if callable(one) and not inspect.getdoc(one)] == []
 
 
+def test_the_reference_and_the_version_are_current():
+    assert python_reference.PAGE.read_text() == python_reference.page(), "run python3 tools/python_reference.py"
+    assert witan.__version__ == importlib.metadata.version("witan")
+
+
 def test_records_have_the_fields_of_their_structs_in_the_same_order():
     """Only the position connects the two."""
     headers = "".join(file.read_text() for file in (harness.REPOSITORY / "include/witan").iterdir())
-    reshaped = {"GroupView", "TaskListing", "TaskSchedule"}
+    reshaped = {"Change", "GroupView", "TaskListing", "TaskSchedule"}
     compared = 0
     for name, body in re.findall(
         r"^struct (?:WITAN_API )?(\w+) \{\n(.*?)^\};", re.sub("//.*", "", headers), re.S | re.M
@@ -120,3 +141,17 @@ def test_pip_builds_the_package_from_a_git_url(tmp_path, monkeypatch):
     assert "1 passed" in run(
         *ISOLATED, "ip link set lo up; mount -t proc proc /proc" + SERVE_AND_RUN, cwd=tmp_path, env=CLEAN
     )
+
+
+@pytest.mark.accept
+@pytest.mark.parametrize("version", [python_package.STABLE_ABI, "3"], ids=["oldest", "newest"])
+def test_one_wheel_passes_the_tests_on_later_pythons(tmp_path, monkeypatch, version):
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path / "site"))
+    wheel = python_package.portable_wheel(tmp_path, stable_abi=True)
+    assert "-cp312-abi3-" in wheel.name
+    base = virtual_environments.from_conda_forge(tmp_path / "conda", "python", version)
+    tests = harness.REPOSITORY / "python/tests"
+    python = virtual_environments.with_packages(tmp_path / "venv", tests / "requirements.txt", base) / "python"
+    run(python, "-m", "pip", "install", "--no-index", "--target", tmp_path / "site", wheel)
+    flags = ["-m", "not accept", "-n3", "--timeout=600", "--tb=short", "-p", "no:cacheprovider"]
+    subprocess.run([python, "-m", "pytest", tests, *flags, "--basetemp", tmp_path / "t"], check=True)

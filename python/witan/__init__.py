@@ -8,6 +8,7 @@ A Client or an AsyncClient makes all other objects. Durations are seconds or a t
 """
 
 from witan._modes import Async, Blocking
+from witan.attempts import Task
 from witan.clients import AsyncClient, BaseClient, Client
 from witan.config import Config
 from witan.config_admin import (
@@ -33,13 +34,16 @@ from witan.errors import (
     NotLeaderError,
     OutOfRangeError,
     RefusedError,
+    Retry,
+    TaskFailedError,
     TimeoutError,
     UnavailableError,
     UnknownError,
 )
+from witan.functions import FunctionOptions, TaskFunction, TaskResult
 from witan.groups import Group, GroupMember, GroupView
 from witan.holdings import Holding, Stop
-from witan.keys import Cache, Change, Entry, Listing, Transaction
+from witan.keys import Cache, Change, Entry, Listing, Page, Transaction
 from witan.messages import Gathered, GroupEvent, Messenger, Peer, Reply, Request
 from witan.participants import Participant, Role, Transition
 from witan.placement import HolderSet, Placement, partition_of, partition_task_id, plan_placement
@@ -70,20 +74,22 @@ from witan.runners import Runner
 from witan.sessions import Session
 from witan.streams import Stream
 from witan.task_records import SubmittedTask, TaskCounts, TaskInfo, TaskListing, TaskSchedule, TaskSpec, WorkerInfo
-from witan.tasks import Task, TaskQueue
+from witan.tasks import TaskQueue
+
+__version__ = "0.4.0"
 
 __all__ = [
     "Async", "AsyncClient", "Barrier", "BaseClient", "Blocking", "Cache", "Change", "Client", "ClosedError", "Config",
     "ConfigAdmin", "ConfigFollower", "ConfigStatus", "ConfigVersion", "CorruptError", "Counter", "DataStatus",
-    "Durability", "Election", "Entry", "Error", "ExhaustedError", "ExistsError", "FormerHolder", "Gathered", "Group",
-    "GroupEvent", "GroupMember", "GroupView", "Holder", "HolderSet", "Holding", "Instance", "InvalidError", "IoError",
-    "LEADER_STANDBY", "Leader", "Leadership", "Listing", "LostError", "Messenger", "Move", "NotFoundError",
-    "NotLeaderError", "ONLINE_OFFLINE", "OutOfRangeError", "PRIMARY_REPLICA", "Participant", "ParticipantInfo",
-    "ParticipantStatus", "PartitionData", "PartitionStatus", "Peer", "Placement", "PlacementPlan", "PlacementSettings",
-    "PlacementSpec", "PlacementStatus", "PlanRequest", "Probe", "PushOptions", "PushProgress", "Pushed",
-    "RefusedError", "Registration", "ReplicaStatus", "Reply", "Request", "Role", "Round", "Route", "Router", "Runner",
-    "Scattered", "ScatteredPart", "Service", "Session", "StateModel", "Stop", "Stream", "SubmittedTask", "Task",
-    "TaskCounts", "TaskInfo", "TaskListing", "TaskQueue", "TaskSchedule", "TaskSpec", "TimeoutError", "Transaction",
-    "Transition", "UnavailableError", "UnknownError", "WorkerInfo", "partition_of", "partition_task_id",
-    "plan_placement",
+    "Durability", "Election", "Entry", "Error", "ExhaustedError", "ExistsError", "FormerHolder", "FunctionOptions",
+    "Gathered", "Group", "GroupEvent", "GroupMember", "GroupView", "Holder", "HolderSet", "Holding", "Instance",
+    "InvalidError", "IoError", "LEADER_STANDBY", "Leader", "Leadership", "Listing", "LostError", "Messenger", "Move",
+    "NotFoundError", "NotLeaderError", "ONLINE_OFFLINE", "OutOfRangeError", "PRIMARY_REPLICA", "Page", "Participant",
+    "ParticipantInfo", "ParticipantStatus", "PartitionData", "PartitionStatus", "Peer", "Placement", "PlacementPlan",
+    "PlacementSettings", "PlacementSpec", "PlacementStatus", "PlanRequest", "Probe", "PushOptions", "PushProgress",
+    "Pushed", "RefusedError", "Registration", "ReplicaStatus", "Reply", "Request", "Retry", "Role", "Round", "Route",
+    "Router", "Runner", "Scattered", "ScatteredPart", "Service", "Session", "StateModel", "Stop", "Stream",
+    "SubmittedTask", "Task", "TaskCounts", "TaskFailedError", "TaskFunction", "TaskInfo", "TaskListing", "TaskQueue",
+    "TaskResult", "TaskSchedule", "TaskSpec", "TimeoutError", "Transaction", "Transition", "UnavailableError",
+    "UnknownError", "WorkerInfo", "partition_of", "partition_task_id", "plan_placement",
 ]  # fmt: skip

@@ -31,6 +31,11 @@ def seconds(duration: Duration) -> float:
     return duration
 
 
+def delay_of(duration: Duration) -> float:
+    """A delay is often the difference of two times, and a time in the past means now."""
+    return max(seconds(duration), 0)
+
+
 def decode(kind: type[T], raw: Any) -> T:
     value: T = _decoder(typing.cast(Any, kind))(raw)
     return value

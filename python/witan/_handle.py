@@ -1,28 +1,42 @@
-"""Handle: the base of the objects that wrap an object of the C++ library. @operation: their calls that wait."""
+"""Handle: the base of the objects that wrap an object of the C++ library."""
 
 from __future__ import annotations
 
-import functools
+import contextlib
+import copy
 import math
+import os
+import threading
 import weakref
-from collections.abc import Callable, Coroutine, Generator
-from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Protocol, Self, TypeVar, cast, overload
+from collections.abc import Awaitable, Callable, Iterator
+from typing import Any, Self, overload
 
 from witan import _native, errors
 from witan._codec import Duration, expect, seconds
+from witan._endings import Ending
 from witan._modes import Async, Blocking, Mode, complete
+from witan._operations import InMode
 
-T = TypeVar("T")
-P = ParamSpec("P")
+# The first use of an inherited view waits this long for a server, as a request does by default.
+FOLLOW_AGAIN_S = 5
 
 
-class Handle(Generic[Mode]):
-    """Ends with close(), with its `with` block, with its owner, or with the last reference."""
+class Handle(InMode[Mode]):
+    """Ends with close(), with its `with` block, with its owner, or with the last reference.
+
+    The end of the block waits up to 2 s until the cluster has released all that the object holds.
+    """
+
+    _may_hold = True  # False: neither the object nor its children have anything in the cluster
+    # Makes the native object from the native client. None: after a fork, the object stays the parent's.
+    _remake: Callable[[Any], Any] | None = None
 
     def __init__(self, owner: Handle[Mode] | Mode, native: Any) -> None:
         self._owner = owner
-        self._mode: Mode = owner._mode if isinstance(owner, Handle) else owner
+        self._mode = owner._mode if isinstance(owner, Handle) else owner
         self._object = native  # None after close(). A local variable would keep the object in a traceback
+        self._process = os.getpid()  # has made _object
+        self._revivals: dict[int, threading.RLock] = {}  # by process, because a fork may copy a held lock
         self._children: set[weakref.ref[Handle[Mode]]] = set()
         self._calls: set[_native.Channel] = set()
         if isinstance(owner, Handle):
@@ -30,20 +44,85 @@ class Handle(Generic[Mode]):
             if owner._object is None:
                 self._object = None
 
-    def close(self) -> None:
-        """Ends this object and all that it has made, in the background. Their waiting calls raise ClosedError."""
+    @overload
+    def close(self: Handle[Blocking], *, wait: bool = False) -> None: ...
+    @overload
+    def close(self: Handle[Async]) -> Awaitable[None]: ...
+    def close(self, *, wait: bool = False) -> Awaitable[None] | None:
+        """Ends this object and all that it has made, in the background. Their waiting calls raise ClosedError.
+
+        `wait`, or an `await` of the result with an AsyncClient, waits as the end of a `with` block does.
+        """
+        return self._end_by(self._close, wait)
+
+    def _end_by(self, end: Callable[[], None], wait: bool) -> Ending | None:
+        if wait and isinstance(self._mode, Async):
+            raise TypeError("use `await` in place of `wait` for the objects of an AsyncClient")
+        ending = self._ending()
+        end()
+        if wait:
+            complete(ending.wait())
+        return ending if isinstance(self._mode, Async) else None
+
+    def _close(self) -> None:
         self._object = None
         for channel in self._calls.copy():
             channel.close()
-        for reference in self._children.copy():
-            if (child := reference()) is not None:
-                child.close()
+        for child in self._living_children():
+            child._close()
+
+    def _living_children(self) -> Iterator[Handle[Mode]]:
+        return (child for reference in self._children.copy() if (child := reference()) is not None)
+
+    def _ending(self) -> Ending:
+        ending = Ending(self._mode, type(self).__name__)
+        if self._may_hold and not self._is_inherited:
+            ending.client = self._client._object
+            self._add_to(ending)
+        return ending
+
+    def _add_to(self, ending: Ending) -> None:
+        """Adds the sessions and Runners among this object and its descendants."""
+        for child in self._living_children():
+            if not child._is_inherited:
+                child._add_to(ending)
+
+    @property
+    def _client(self) -> Any:
+        """The first of the owners."""
+        return self._owner._client if isinstance(self._owner, Handle) else self
+
+    @property
+    def _raises_on_loss(self) -> bool:
+        """The option of the Session among the owners."""
+        return isinstance(self._owner, Handle) and self._owner._raises_on_loss
+
+    @property
+    def _is_inherited(self) -> bool:
+        return self._process != os.getpid()
 
     @property
     def _inner(self) -> Any:
+        """The native object. Its first use in a forked child makes a new one, if the class allows that."""
+        if self._remake is not None and self._is_inherited:
+            with self._revivals.setdefault(os.getpid(), threading.RLock()):
+                if self._is_inherited and self._object is not None:
+                    self._revive(self._remake)
+                    self._process = os.getpid()
         if (native := self._object) is None:
             raise self._closed()
         return native
+
+    def _revive(self, remake: Callable[[Any], Any]) -> None:
+        """Blocks also in the mode Async, because the readers of a view are no coroutines."""
+        self._object = remake(self._client._inner)
+        if (first_view := self._first_view()) is not None:
+            with contextlib.closing(first_view):
+                complete(Blocking().read(first_view, FOLLOW_AGAIN_S))
+
+    def _first_view(self) -> _native.Channel | None:
+        """A view returns a channel that gets a value when `_object` has read its keys."""
+        return None
 
     def _closed(self) -> errors.Error:
         return errors.ClosedError(f"the {type(self).__name__} is closed")
@@ -62,20 +141,20 @@ class Handle(Generic[Mode]):
             raise Handle._closed(self)
         return checked(news[0])
 
-    async def _ready(self, channel: _native.Channel) -> Self:
+    async def _ready(self, channel: _native.Channel, timeout: Duration | None = None) -> Self:
         """Waits for the first call of a new object, and closes the object if that call fails."""
         try:
-            await self._result(channel)
+            await self._result(channel, timeout)
         except BaseException:
-            self.close()
+            self._close()
             raise
         return self
 
     async def _begin(self) -> None:
         """Runs before a `with` block."""
 
-    async def _finish(self) -> None:
-        """Runs after a `with` block, before close()."""
+    async def _finish(self, has_failed: bool) -> None:
+        """Runs after a `with` block, before close(). `has_failed`: an exception ends the block."""
 
     async def _enter(self, mode: type) -> Self:
         try:
@@ -85,7 +164,7 @@ class Handle(Generic[Mode]):
                 raise self._closed()
             await self._begin()
         except BaseException:
-            self.close()
+            self._close()
             raise
         return self
 
@@ -93,16 +172,25 @@ class Handle(Generic[Mode]):
         return complete(self._enter(Blocking))
 
     def __exit__(self, *exception: object) -> None:
-        complete(self.__aexit__())
+        complete(self.__aexit__(*exception))
 
     async def __aenter__(self) -> Self:
         return await self._enter(Async)
 
-    async def __aexit__(self, *exception: object) -> None:
+    async def __aexit__(self: Handle[Any], kind: object = None, *rest: object) -> None:
+        # A coroutine that is being closed cannot wait any more.
+        may_wait = kind is not GeneratorExit or isinstance(self._mode, Blocking)
         try:
-            await self._finish()
+            if not self._is_inherited:
+                await self._finish(kind is not None)
+        except BaseException as error:
+            may_wait = may_wait and isinstance(error, errors.Error)  # a second interruption ends all waits
+            raise
         finally:
+            ending = self._ending()
             self.close()
+            if may_wait:
+                await ending
 
     def __reduce__(self) -> str:
         raise TypeError(f"a {type(self).__name__} cannot be copied or pickled; each process needs its own client")
@@ -119,58 +207,5 @@ def limit_of(timeout: Duration | None) -> float:
 def checked(value: Any) -> Any:
     """Raises a copy of an error, so that its traceback makes no cycle that would keep the caller's locks."""
     if isinstance(value, errors.Error):
-        raise type(value)(*value.args)
+        raise copy.copy(value)
     return value
-
-
-class Pending(Coroutine[Any, Any, T]):
-    """A call in the mode Async. `async with call` is short for `async with await call`."""
-
-    def __init__(self, coroutine: Coroutine[Any, Any, T]) -> None:
-        self._coroutine = coroutine
-        self._entered: Any = None
-
-    def send(self, value: Any) -> Any:
-        return self._coroutine.send(value)
-
-    def throw(self, *exception: Any) -> Any:
-        return self._coroutine.throw(*exception)
-
-    def close(self) -> None:
-        self._coroutine.close()
-
-    def __await__(self) -> Generator[Any, None, T]:
-        return self._coroutine.__await__()
-
-    async def __aenter__(self) -> T:
-        self._entered = expect(Handle, await self._coroutine)
-        return cast(T, await self._entered.__aenter__())
-
-    async def __aexit__(self, *exception: object) -> None:
-        await self._entered.__aexit__(*exception)
-
-    if not TYPE_CHECKING:
-
-        def __enter__(self, *_: object) -> None:
-            self.close()
-            raise TypeError("use `async with` for the calls of an AsyncClient")
-
-        __exit__ = __enter__
-
-
-class Operation(Protocol[P, T]):
-    """Tells type checkers the result of an operation in each mode."""
-
-    @overload
-    def __get__(self, handle: Handle[Blocking], owner: object, /) -> Callable[P, T]: ...
-    @overload
-    def __get__(self, handle: Handle[Async], owner: object, /) -> Callable[P, Pending[T]]: ...
-
-
-def operation(method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> Operation[P, T]:
-    @functools.wraps(method)
-    def start(self: Handle[Any], /, *arguments: P.args, **named: P.kwargs) -> T | Pending[T]:
-        coroutine = method(self, *arguments, **named)
-        return complete(coroutine) if isinstance(self._mode, Blocking) else Pending(coroutine)
-
-    return cast(Operation[P, T], start)

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import contextvars
 import inspect
 import logging
 import threading
@@ -11,8 +12,9 @@ from collections.abc import Awaitable, Callable
 from typing import Any, NamedTuple, TypeAlias, TypeVar
 
 from witan import _native, errors
+from witan._bells import LoopBell
 from witan._codec import Data, decode
-from witan._modes import Async, Blocking, LoopBell, complete
+from witan._modes import Async, Blocking, complete
 
 T = TypeVar("T")
 Returns: TypeAlias = T | Awaitable[T]
@@ -63,7 +65,7 @@ def serve_channel(mode: Blocking | Async, channel: _native.Channel, handler: Han
     (_Threads if isinstance(mode, Blocking) else _Tasks)(channel, handler).start()
 
 
-async def _run(handler: Handler, call: _native.Question | tuple[Any, ...]) -> None:
+async def run_handler(handler: Handler, call: _native.Question | tuple[Any, ...]) -> None:
     try:
         if isinstance(call, tuple):
             await handler.adapter(*call)
@@ -77,7 +79,8 @@ async def _run(handler: Handler, call: _native.Question | tuple[Any, ...]) -> No
             call.fail(errors.BY_CODE.index(kind), _describe(error).encode("utf-8", "backslashreplace"))
         if is_cancellation(error) or isinstance(error, KeyboardInterrupt):
             raise
-        level = logging.INFO if handler.may_refuse and isinstance(error, errors.Error) else logging.ERROR
+        is_usual = isinstance(error, errors.Retry) or (handler.may_refuse and isinstance(error, errors.Error))
+        level = logging.INFO if is_usual else logging.ERROR
         name = getattr(handler.function, "__qualname__", handler.function)
         log.log(level, "the handler %s has failed", name, exc_info=True)
 
@@ -105,13 +108,13 @@ class _Threads:
 
     def _serve(self) -> None:
         while (question := self._next_question()) is not None:
-            complete(_run(self._handler, question))
+            complete(run_handler(self._handler, question))
 
     def _next_question(self) -> _native.Question | None:
         self._idle.append(None)
         with self._place:
             while (news := complete(Blocking().read(self._channel))) and isinstance(news[0], tuple):
-                complete(_run(self._handler, news[0]))
+                complete(run_handler(self._handler, news[0]))
             self._idle.pop()
             if news and not self._idle:
                 with contextlib.suppress(RuntimeError):  # without a further thread, the next question waits
@@ -127,6 +130,7 @@ class _Tasks:
         self._bell = weakref.proxy(LoopBell.current())  # owns this object, so that the channel closes with the loop
         self._running: set[asyncio.Task[None]] = set()
         self._order = asyncio.Lock()
+        self._context = contextvars.copy_context()  # of the starter; each call gets a copy
 
     def start(self) -> None:
         self._bell.listen(self._channel, self._on_news)
@@ -134,7 +138,7 @@ class _Tasks:
 
     def _on_news(self) -> None:
         while news := _native.read(self._channel, self._bell.bell, False):
-            task = asyncio.create_task(self._serve(news[0]))
+            task = asyncio.create_task(self._serve(news[0]), context=self._context.copy())
             self._running.add(task)
             task.add_done_callback(self._running.discard)
         if news is not None:
@@ -142,7 +146,7 @@ class _Tasks:
 
     async def _serve(self, call: _native.Question | tuple[Any, ...]) -> None:
         async with self._order if isinstance(call, tuple) else contextlib.nullcontext():
-            await _run(self._handler, call)
+            await run_handler(self._handler, call)
 
 
 class Handlers(contextlib.AbstractContextManager["Handlers"]):

@@ -2,29 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Any, Self
+import types
+from collections.abc import Callable, Sequence
+from typing import Any, Literal, Self, TypeVar
 
-from witan import _children, _native, errors
+from witan import _children, _native, _notices, errors
 from witan._codec import Data, Duration, decode, encode
-from witan._handle import Handle, checked, inner_of, operation
-from witan._handlers import Handlers, log
+from witan._handle import Handle, checked, inner_of
 from witan._modes import Async, Blocking, Mode
+from witan._operations import always_async, opening, operation
 from witan.config_admin import ConfigAdmin
 from witan.groups import Group
-from witan.keys import Cache, Change, Entry, Listing, Transaction, listing_of
+from witan.keys import Cache, Change, Entry, Listing, Page, Transaction, listing_of
 from witan.placement import Placement
-from witan.registry import NO_VIEW, Balance, Service
+from witan.registry import Balance, Service
 from witan.routers import Router
 from witan.sessions import File, Session, paths_of
 from witan.streams import Stream
 from witan.tasks import TaskQueue
 
+Made = TypeVar("Made", bound=Handle[Any])
+
 
 class BaseClient(Handle[Mode]):
     """The methods of both clients. Keys and values are bytes, or a str that is sent as UTF-8."""
-
-    _mode: Mode
 
     def __init__(
         self,
@@ -45,7 +46,7 @@ class BaseClient(Handle[Mode]):
             raise errors.InvalidError("a password needs a user")
         addresses = endpoints if isinstance(endpoints, str) else ",".join(endpoints)
         options = (timeout, *paths_of(cacert, cert, key), user if password is None else user + ":" + password)
-        self._adopt(_native.Client.make(addresses, options))
+        self._connect(lambda _: _native.Client.make(addresses, options))
 
     @classmethod
     def from_context(cls, context: File = None) -> Self:
@@ -53,21 +54,35 @@ class BaseClient(Handle[Mode]):
 
         Raises NotFoundError without such a name or selection, and InvalidError for a damaged file.
         """
-        inner = _native.connect_with_context(*paths_of(context))
         client = cls.__new__(cls)
-        client._adopt(inner)
+        client._connect(lambda _: _native.connect_with_context(*paths_of(context)))
         return client
 
-    def _adopt(self, inner: object) -> None:
-        super().__init__(self._mode, inner)
+    def _connect(self, make: Callable[[Any], Any]) -> None:
+        super().__init__(self._mode, None)
+        self._remake = make
+        self._revive(make)
+
+    def _revive(self, remake: Callable[[Any], Any]) -> None:
+        self._object = remake(None)
         self._registry: Any = None
-        with Handlers(Blocking()) as handlers:
-            self._troubles = self._inner.watch_troubles(handlers.decoding(log.warning, errors.Error))
+        self._notices = _notices.serve(self._object)
         _children.end_clients_with_this_process()
 
-    def close(self) -> None:
-        super().close()
-        self._registry = self._troubles = None
+    def _close(self) -> None:
+        super()._close()
+        self._registry = self._notices = None
+
+    def _notify(self, event: Literal["of_stop", "of_losses", "of_end"], source: Any, method: types.MethodType) -> Any:
+        """Calls `method` at the event of a native object. Returns the subscription, which the caller must keep."""
+        notices = self._notices
+        return notices and getattr(notices, event)(source, _notices.number_for(method))
+
+    def _make(self, kind: Callable[[Handle[Mode], Any], Made], make: Callable[[Any], Any]) -> Made:
+        """Returns an object that a forked child makes again. `make` gets the native client."""
+        made = kind(self, make(self._inner))
+        made._remake = make
+        return made
 
     @operation
     async def get(self, key: Data) -> Entry | None:
@@ -83,6 +98,14 @@ class BaseClient(Handle[Mode]):
         return listing_of(await self._result(self._inner.list(prefix)))
 
     @operation
+    async def page(self, prefix: Data, *, after: Data = "", limit: int = 1000, revision: int = 0) -> Page:
+        """Returns up to `limit` keys with the prefix that follow the key `after`.
+
+        Pages with the `revision` of the first page show one state. Raises OutOfRangeError once that is compacted.
+        """
+        return decode(Page, await self._result(self._inner.page((prefix, after, limit, revision))))
+
+    @operation
     async def put(self, key: Data, value: Data, *, session: Session[Mode] | None = None) -> int:
         """Returns the revision. With a session, the key ends with the present lease."""
         return int(await self._result(self._inner.put(key, value, inner_of(session))))
@@ -92,56 +115,80 @@ class BaseClient(Handle[Mode]):
         """Returns whether the key existed."""
         return bool(await self._result(self._inner.erase(key)))
 
+    @operation
+    async def swap(self, key: Data, value: Data) -> Entry | None:
+        """Puts the key, and returns it as it was before; None if it is new."""
+        previous = await self._result(self._inner.swap(key, value))
+        return None if previous is None else decode(Entry, previous)
+
+    @operation
+    async def pop(self, key: Data) -> Entry | None:
+        """Deletes the key, and returns it; None if it did not exist. Only one of several callers gets the key."""
+        previous = await self._result(self._inner.pop(key))
+        return None if previous is None else decode(Entry, previous)
+
     def transaction(self) -> Transaction[Mode]:
         """Begins a transaction."""
         return Transaction(self, self._inner.transaction())
 
-    def watch(self, prefix: Data, start: int = 0) -> Stream[Change, Mode]:
+    def watch(self, prefix: Data, start: int = 0, *, previous: bool = False) -> Stream[Change, Mode]:
         """Yields each change of the keys with the prefix once, in order, from the revision `start` on; 0: from now on.
 
         The stream raises OutOfRangeError if the history that it needs was compacted, or if the cluster was restored.
         """
+        return self._watch(prefix, True, start, previous)
+
+    def watch_key(self, key: Data, start: int = 0, *, previous: bool = False) -> Stream[Change, Mode]:
+        """As watch(), for exactly one key."""
+        return self._watch(key, False, start, previous)
+
+    def _watch(self, key: Data, is_prefix: bool, start: int, previous: bool) -> Stream[Change, Mode]:
         return Stream(
             self,
-            lambda last: self._inner.watch(prefix, last[1] + 1 if last else start),
+            lambda last: self._inner.watch((key, is_prefix, last[1] + 1 if last else start, previous)),
             lambda raw: decode(list[Change], checked(raw)[0]),
         )
 
-    @operation
+    @opening
     async def cache(self, prefix: Data, timeout: Duration | None = 30) -> Cache[Mode]:
         """Follows the keys with the prefix, and waits until it has read them."""
-        cache = Cache(self, _native.Cache.make(self._inner, prefix))
-        return await cache._ready(cache._inner.wait_for(0, timeout))
+        cache: Cache[Mode] = self._make(Cache, lambda client: _native.Cache.make(client, prefix))
+        return await cache._ready(cache._first_view(), timeout)
 
-    def session(self, ttl: Duration = 10) -> Session[Mode]:
-        """Takes a lease in the background. Others wait for `ttl` after this program has died."""
-        return Session(self, _native.Session.make(self._inner, ttl))
+    def session(self, ttl: Duration = 10, *, raise_on_loss: bool = False) -> Session[Mode]:
+        """Takes a lease in the background. Others wait for `ttl` after this program has died.
+
+        With `raise_on_loss`, the `with` block of a lost lock or a failed round ends with an error, besides the warning.
+        """
+        return Session(self, ttl, raise_on_loss)
 
     def join_group(self, name: str, *, address: str = "", data: Data = b"", ttl: Duration = 10) -> Group[Mode]:
-        """Joins a group in the background, with a lease of its own."""
-        return Group(self, _native.Group.make(self._inner, name, (address, data, ttl)))
+        """Joins a group in the background, with a lease of its own. A forked child only observes."""
+        group = Group(self, _native.Group.make(self._inner, name, (address, data, ttl)))
+        group._remake = lambda client: _native.Group.observe(client, name)
+        return group
 
     def observe_group(self, name: str) -> Group[Mode]:
         """Follows a group without joining."""
-        return Group(self, _native.Group.observe(self._inner, name))
+        return self._make(Group, lambda client: _native.Group.observe(client, name))
 
     def queue(self, name: str) -> TaskQueue[Mode]:
         """Names a queue. Each of its workers takes a session with the default TTL."""
-        return TaskQueue(self, _native.TaskQueue.of_client(self._inner, name))
+        return TaskQueue(self, _native.TaskQueue.of_client(self._inner, name), name)
 
     def config_admin(self, name: str) -> ConfigAdmin[Mode]:
         """Names a configuration for its operator."""
-        return ConfigAdmin(self, _native.ConfigAdmin.make(self._inner, name))
+        return self._make(ConfigAdmin, lambda client: _native.ConfigAdmin.make(client, name))
 
     def placement(self, name: str) -> Placement[Mode]:
         """Names a placement for its operator."""
-        return Placement(self, _native.Placement.make(self._inner, name))
+        return self._make(Placement, lambda client: _native.Placement.make(client, name))
 
     def router(self, placement: str) -> Router[Mode]:
         """Follows the replicas of a placement."""
-        return Router(self, _native.Router.make(self._inner, placement))
+        return self._make(Router, lambda client: _native.Router.make(client, placement))
 
-    @operation
+    @opening
     async def service(
         self,
         name: str,
@@ -153,11 +200,14 @@ class BaseClient(Handle[Mode]):
         timeout: Duration | None = 30,
     ) -> Service[Mode]:
         """Follows a service, and waits for its first view. Picks prefer `zone`, and use `fallbacks` last."""
-        if self._registry is None:
-            self._registry = _native.Registry.make(self._inner)
-        options = (encode(Balance, balance), zone, quarantine)
-        service = Service(self, _native.Service.make(self._registry, name, options, map(inner_of, fallbacks)))
-        return await service._ready(service._inner.next(NO_VIEW, timeout))
+        options, others = (encode(Balance, balance), zone, quarantine), tuple(fallbacks)
+
+        def make(client: Any) -> Any:
+            self._registry = self._registry or _native.Registry.make(client)
+            return _native.Service.make(self._registry, name, options, map(inner_of, others))
+
+        service: Service[Mode] = self._make(Service, make)
+        return await service._ready(service._first_view(), timeout)
 
 
 class Client(BaseClient[Blocking]):
@@ -166,6 +216,7 @@ class Client(BaseClient[Blocking]):
     _mode = Blocking()
 
 
+@always_async
 class AsyncClient(BaseClient[Async]):
     """A client for asyncio, with the names of Client. Handlers run on the event loop that has registered them."""
 

@@ -1,53 +1,52 @@
 """Config: a configuration that operators replace while programs run."""
 
 import asyncio
+import dataclasses
+import os
+import threading
+import time
 import weakref
 from collections.abc import Callable
 from typing import Any, Generic, TypeVar
 
 from witan import _native, errors
-from witan._handle import Handle
-from witan._handlers import Handler, check_handler, is_cancellation, result_of, serve_channel
-from witan._modes import Mode
+from witan._config_source import Following
+from witan._handle import FOLLOW_AGAIN_S, Handle, checked
+from witan._handlers import Handler, Handlers, check_handler, is_cancellation, log, result_of, serve_channel
+from witan._modes import Blocking, Mode, complete
 
 T = TypeVar("T")
 Result = TypeVar("Result")
 
+_configs: "weakref.WeakSet[Config[Any, Any]]" = weakref.WeakSet()
 
-class ParsedValues(Generic[T]):
-    """The results of a parser, by the numbers that the library has in their place."""
 
-    def __init__(self, parser: Callable[[bytes], T]) -> None:
-        self._parser = parser
-        self.by_number: dict[int, tuple[T, Any]] = {}
+def _notify_of_fork() -> None:
+    for config in _configs:
+        config._after_fork()
 
-    async def parse(self, data: bytes, number: int, use: Any) -> None:
-        for old, (_, old_use) in self.by_number.copy().items():
-            if old_use.expired():
-                self.by_number.pop(old, None)
-        try:
-            self.by_number[number] = (self._parser(data), use)
-        except ValueError as error:  # the usual rejection, whose pusher needs no traceback
-            raise errors.InvalidError(str(error)) from None
-        except (OSError, MemoryError) as error:
-            raise errors.IoError(repr(error)) from error
+
+os.register_at_fork(after_in_child=_notify_of_fork)
 
 
 class Config(Handle[Mode], Generic[T, Mode]):
     """Follows the newest activated version that the parser accepts."""
 
-    def __init__(self, owner: Handle[Mode], native: Any, values: ParsedValues[T], changes: _native.Channel) -> None:
+    def __init__(self, owner: Handle[Mode], native: Any, following: Following[T]) -> None:
         super().__init__(owner, native)
-        self._values = values.by_number
-        self._changes: _native.Channel | None = changes  # None: a function serves it
+        self._following = following
+        self._on_change: Callable[[T, int], object] | None = None
+        self._remake = lambda client: _native.Session.make(client, following.source.ttl)  # for _revive()
+        _configs.add(self)
 
     @property
     def value(self) -> T:
-        """The parser's result for the version in use. Never waits."""
+        """The parser's result for the version in use. Only the first use in a forked child waits."""
         found = None
         while found is None:  # the version can be replaced between the two steps
-            found = self._values.get(self._inner.current())
-        return found[0]
+            number = self._inner.current()
+            found = self._following.parsed.get(number)
+        return found.value
 
     @property
     def version(self) -> int:
@@ -62,28 +61,15 @@ class Config(Handle[Mode], Generic[T, Mode]):
     def on_change(self, function: Callable[[T, int], Result]) -> Callable[[T, int], Result]:
         """A decorator for one function that gets the present value and version, and then later ones.
 
-        Outdated versions are skipped. An exception counts as report_failure().
+        Outdated versions are skipped. An exception counts as report_failure(). Raises ExistsError for a second one.
         """
         check_handler(self._mode, function)
-        if self._changes is None:
+        if self._on_change is not None:
             raise errors.ExistsError("the Config has such a function already")
-
-        reference = weakref.ref(self)  # so that the last reference of the program ends the service
-
-        async def notify(number: int, version: int) -> None:
-            config = reference()
-            found = config._values.get(number) if config and config._object else None
-            if config is None or found is None or number != config._inner.current():
-                return
-            try:
-                await result_of(function(found[0], version))
-            except (Exception, asyncio.CancelledError) as error:
-                if not is_cancellation(error):
-                    config.report_failure(version, repr(error))
-                raise
-
-        serve_channel(self._mode, self._changes, Handler(function, notify))
-        self._changes = None
+        if self._is_inherited:
+            self._inner.version()  # follows again
+        self._serve_changes(function)
+        self._on_change = function
         return function
 
     def report_failure(self, version: int, reason: str) -> None:
@@ -93,3 +79,57 @@ class Config(Handle[Mode], Generic[T, Mode]):
     def clear_failure(self) -> None:
         """Withdraws the report."""
         self._inner.clear_failure()
+
+    def _serve_changes(self, function: Callable[[T, int], object]) -> None:
+        reference = weakref.ref(self)  # so that the last reference of the program ends the service
+
+        async def notify(number: int, version: int) -> None:
+            config = reference()
+            found = config._following.parsed.get(number) if config and config._object else None
+            if config is None or found is None or number != config._inner.current():
+                return
+            try:
+                await result_of(function(found.value, version))
+            except (Exception, asyncio.CancelledError) as error:
+                if not is_cancellation(error):
+                    config.report_failure(version, repr(error))
+                raise
+
+        serve_channel(self._mode, self._following.changes, Handler(function, notify))
+
+    def _after_fork(self) -> None:
+        """Does not follow by default, because most children never use the Config, and a push waits for followers."""
+        source = self._following.source
+        if self._object is None:
+            return
+        if source.follow_in_children:
+            threading.Thread(target=lambda: self.version, name="witan-fork", daemon=True).start()
+        elif self._on_change is not None:
+            log.warning(
+                "on_change of %r pauses in this forked child until the Config is used; see follow_in_children",
+                source.name,
+            )
+
+    def _revive(self, remake: Callable[[Any], Any]) -> None:
+        """Follows with a session of this process. Without a server, the parent's version beats the fallback."""
+        source, had_version = self._following.source, self._object.version() != 0
+        if inherited := self._following.parsed.get(self._object.current()):
+            source = dataclasses.replace(source, fallback=inherited.data)
+        following, started = Following(source), time.monotonic()
+        with Handlers(Blocking()) as handlers:
+            native = _block_for(following.start(handlers, remake(self._client._inner)))
+            _block_for(native.wait_ready(FOLLOW_AGAIN_S))
+        self._object, self._following = native, following
+        if time.monotonic() - started >= FOLLOW_AGAIN_S or (had_version and native.version() == 0):
+            log.warning("%r has a value from before the fork until a server answers", source.name)
+        if self._on_change is not None:
+            try:
+                self._serve_changes(self._on_change)
+            except RuntimeError:
+                self._on_change = None
+                log.warning("on_change of %r has no event loop in this forked child; set it again", source.name)
+
+
+def _block_for(channel: _native.Channel) -> Any:
+    [value] = complete(Blocking().read(channel)) or ()
+    return checked(value)

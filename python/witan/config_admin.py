@@ -6,9 +6,10 @@ from dataclasses import dataclass
 from typing import Any, Literal, TypedDict, Unpack
 
 from witan._codec import Data, Duration, decode
-from witan._handle import Handle, checked, operation
+from witan._handle import Handle, checked
 from witan._handlers import Handlers
 from witan._modes import Mode
+from witan._operations import operation
 
 
 @dataclass(frozen=True)
@@ -92,7 +93,7 @@ class ConfigAdmin(Handle[Mode]):
 
     @operation
     async def rollback(self, version: int = 0, **options: Unpack[PushOptions]) -> Pushed:
-        """Pushes the bytes of an earlier version; 0: of the one before the active version."""
+        """Pushes the bytes of an earlier version; 0: of the one before the active version. Raises as read()."""
         return await self._push(lambda raw: self._inner.rollback(version, raw), **options)
 
     @operation
@@ -107,7 +108,7 @@ class ConfigAdmin(Handle[Mode]):
 
     @operation
     async def read(self, version: int = 0) -> bytes:
-        """Returns the bytes of a version; 0: of the active one."""
+        """Returns the bytes of a version; 0: of the active one. Raises NotFoundError without it."""
         return bytes(await self._result(self._inner.read(version)))
 
     async def _push(

@@ -5,8 +5,10 @@ from typing import Any
 
 from witan import errors
 from witan._codec import Data, Duration, decode
-from witan._handle import Handle, checked, operation
+from witan._handle import Handle, checked
+from witan._handlers import log
 from witan._modes import Mode
+from witan._operations import opening, operation
 from witan.holdings import Holding
 from witan.streams import Stream
 
@@ -14,7 +16,7 @@ from witan.streams import Stream
 class Barrier(Handle[Mode]):
     """Lets programs wait while others hold it. It also opens when its holders die."""
 
-    @operation
+    @opening
     async def hold(self, timeout: Duration | None = None) -> Holding[Mode]:
         """Keeps the barrier shut until the release of the result."""
         return Holding(self, await self._result(self._inner.close(timeout)))
@@ -26,12 +28,31 @@ class Barrier(Handle[Mode]):
 
 
 class Round(Holding[Mode]):
-    """This program's part in a round of a double barrier. A release without leave() fails the others."""
+    """This program's part in a round of a double barrier.
+
+    A `with` block that ends without an exception calls leave(), unless the program has. Any other release without
+    leave() fails the others.
+    """
 
     @operation
     async def leave(self, timeout: Duration | None = None) -> None:
         """Waits until all participants have finished. Raises RefusedError if one is gone instead."""
+        await self._leave(timeout)
+
+    async def _leave(self, timeout: Duration | None) -> None:
+        self._check_for_loss()
+        self._expects_end = True
         await self._result(self._inner.leave(timeout))
+
+    async def _finish(self, has_failed: bool) -> None:
+        if has_failed or self._expects_end:
+            return
+        try:
+            await self._leave(None)
+        except errors.Error as error:
+            if self._raises_on_loss:
+                raise
+            log.warning("the round of %r has failed: %s", self.key, error)
 
 
 @dataclass(frozen=True)
@@ -54,7 +75,7 @@ class Leadership(Holding[Mode]):
 class Election(Handle[Mode]):
     """Chooses one leader: the first to campaign."""
 
-    @operation
+    @opening
     async def campaign(self, value: Data = b"", timeout: Duration | None = None) -> Leadership[Mode]:
         """Waits for the lead. `value` tells observers how to reach this program."""
         return Leadership(self, await self._result(self._inner.campaign(value, timeout)))

@@ -1,10 +1,17 @@
-"""The exceptions. After TimeoutError and UnknownError a change may have been made, and after the others it was not."""
+"""The exceptions. Error.ran tells whether a change may have been made."""
 
 import builtins
+import datetime
 
 
 class Error(Exception):
-    """The base of all errors of Witan."""
+    """The base of all errors of Witan.
+
+    `ran` is False if the call has changed nothing, and None if that is unknown. It is True if the handler of a call or
+    task has run and failed, whatever the class: the handler may have made changes.
+    """
+
+    ran: bool | None = False
 
 
 class InvalidError(Error, ValueError):
@@ -44,11 +51,16 @@ class OutOfRangeError(Error):
 
 
 class TimeoutError(Error, builtins.TimeoutError):
-    """The wait has ended."""
+    """The wait has ended. `busy`: a server has answered that others hold the lock, permit, lead or barrier."""
+
+    ran: bool | None = None
+    busy: bool = False
 
 
 class UnknownError(Error):
     """The outcome is lost, or a handler has raised an exception that is no Error."""
+
+    ran: bool | None = None
 
 
 class ClosedError(UnknownError):
@@ -61,6 +73,21 @@ class CorruptError(Error):
 
 class IoError(Error, OSError):
     """The operating system has reported an error."""
+
+
+class TaskFailedError(Error):
+    """The task has no result, because it has failed for good or was cancelled."""
+
+
+class Retry(Exception):
+    """Raised by a task: spends the attempt, and starts the next one after `delay` in place of the backoff."""
+
+    def __init__(self, delay: float | datetime.timedelta, reason: str = "") -> None:
+        super().__init__(delay, reason)
+        self.delay, self.reason = delay, reason
+
+    def __str__(self) -> str:
+        return self.reason or "the task has asked for another attempt"
 
 
 # In the order of Code in include/witan/result.h.

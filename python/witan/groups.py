@@ -3,7 +3,8 @@
 from dataclasses import dataclass, field
 from typing import Any, Generic
 
-from witan._codec import Data, decode
+from witan import _native
+from witan._codec import Data, decode, expect
 from witan._handle import Handle, checked
 from witan._modes import Mode
 from witan.holdings import Stop
@@ -36,7 +37,7 @@ class Group(Handle[Mode]):
 
     def views(self) -> Stream[GroupView[Mode], Mode]:
         """Yields the present view and later ones. Views that follow each other quickly may be left out."""
-        return Stream(self, lambda last: self._inner.next(last or _NO_VIEW, None), lambda raw: [self._view_of(raw)])
+        return Stream(self, lambda last: self._inner.on_next(last or _NO_VIEW), lambda raw: [self._view_of(raw)])
 
     @property
     def view(self) -> GroupView[Mode]:
@@ -55,6 +56,9 @@ class Group(Handle[Mode]):
     def leave(self) -> None:
         """Ends the membership in the background, and goes on observing."""
         self._inner.leave()
+
+    def _first_view(self) -> _native.Channel:
+        return expect(_native.Channel, self._object.on_next(_NO_VIEW))
 
     def _view_of(self, raw: Any) -> GroupView[Mode]:
         number, members, index, stop = checked(raw)

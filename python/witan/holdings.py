@@ -1,27 +1,35 @@
 """Holding: a lock, or anything else that a program holds under its lease."""
 
+from __future__ import annotations
+
 import contextlib
-import os
-from typing import Any
+from collections.abc import Awaitable, Callable
+from typing import Any, TypeVar, overload
 
 from witan import errors
 from witan._codec import Duration, text
-from witan._handle import Handle, operation
-from witan._modes import Mode
+from witan._handle import Handle
+from witan._handlers import log
+from witan._listeners import Listener, Once
+from witan._modes import Async, Blocking, Mode
+from witan._operations import operation
 from witan.keys import Transaction
+
+OnLoss = TypeVar("OnLoss", bound=Callable[[], object])
 
 
 class Stop(Handle[Mode]):
     """Like a threading.Event that the library sets when some work has become pointless."""
 
+    _may_hold = False
+
     def __init__(self, mode: Mode, native: Any) -> None:
         super().__init__(mode, native)
-        self._process = os.getpid()
         self._was_seen = False  # a call has returned True
 
     def is_set(self) -> bool:
         """Does not wait. True in a forked child, which holds nothing of its parent."""
-        self._was_seen = self._inner.is_set() or os.getpid() != self._process
+        self._was_seen = self._inner.is_set() or self._is_inherited
         return self._was_seen
 
     @operation
@@ -32,6 +40,9 @@ class Stop(Handle[Mode]):
                 await self._result(self._inner.wait(), timeout)
         return self.is_set()
 
+    def _is_ignored(self) -> bool:
+        return not self._was_seen and self._object is not None and self._object.is_set()
+
 
 class Holding(Handle[Mode]):
     """Is held until its release or the loss of the lease, which sets `stop`.
@@ -40,13 +51,15 @@ class Holding(Handle[Mode]):
     lower tokens than it has seen. `key` exists in the cluster as long as this is held.
     """
 
-    _ends_with_close = True
-
     def __init__(self, owner: Handle[Mode] | Mode, native: Any) -> None:
         self.key = text(native.key())
         self.fencing_token: int = native.fencing_token()
         super().__init__(owner, native)
         self.stop: Stop[Mode] = Stop(self._mode, native.stop_token())
+        self._loss = Once()
+        self._expects_end = False  # the program itself ends the holding, so the stop is no loss
+        if self._may_hold:
+            self._watch = self._client._notify("of_stop", native.stop_token(), self._check_for_loss)
 
     @property
     def remaining(self) -> float:
@@ -60,16 +73,50 @@ class Holding(Handle[Mode]):
         """Returns a transaction that commits only while this is held."""
         return Transaction(self, self._inner.transaction())
 
-    def release(self) -> None:
-        """Releases in the background. A second call has no effect."""
+    def on_loss(self, function: OnLoss) -> OnLoss:
+        """A decorator for a function that runs once if this is lost before its release. The loss is logged anyway.
+
+        Raises TypeError for a Task or a Role, which have only `stop`.
+        """
+        if not self._may_hold:
+            raise TypeError(f"a {type(self).__name__} has no on_loss(); wait for its `stop`")
+        self._loss.listen(Listener(self._mode, function))
+        return function
+
+    @overload
+    def release(self: Holding[Blocking], *, wait: bool = False) -> None: ...
+    @overload
+    def release(self: Holding[Async]) -> Awaitable[None]: ...
+    def release(self, *, wait: bool = False) -> Awaitable[None] | None:
+        """Releases in the background, or waits as close() does. A second call has no effect."""
+        return self._end_by(self._release, wait)
+
+    def _release(self) -> None:
+        self._check_for_loss()
+        self._expects_end, self._watch = True, None
         if (native := self._object) is not None:
             native.release()
-        super().close()
+        super()._close()
 
-    def close(self) -> None:
-        if self._ends_with_close:
-            self.release()
-        super().close()
+    def _close(self) -> None:
+        if self._may_hold:
+            self._release()
+        super()._close()
+
+    def _check_for_loss(self) -> None:
+        """Reads `_expects_end` last, because another thread sets that flag before it releases."""
+        if self._may_hold and self.remaining == 0 and not self._expects_end and not self._is_inherited:
+            self._report_loss()
+
+    def _report_loss(self) -> None:
+        is_first = self._loss.happen()
+        if is_first:
+            log.warning("%r is lost, because its lease has ended or its key was deleted", self.key)
+
+    async def _finish(self, has_failed: bool) -> None:
+        self._check_for_loss()
+        if self._loss.has_happened and self._raises_on_loss and not has_failed:
+            raise errors.LostError(f"{self.key} was lost during its block, so another program may have held it")
 
     def _closed(self) -> errors.Error:
         return errors.LostError(f"nothing was changed, because {self.key} is released")

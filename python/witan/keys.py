@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Self
 
-from witan import errors
-from witan._codec import Data, Duration, decode, encode
-from witan._handle import Handle, inner_of, operation
+from witan import _native, errors
+from witan._codec import Data, Duration, decode, encode, expect
+from witan._handle import Handle, inner_of
 from witan._modes import Mode
+from witan._operations import operation
 
 if TYPE_CHECKING:
     from witan.sessions import Session
@@ -27,10 +28,25 @@ class Entry:
 
 @dataclass(frozen=True)
 class Change:
-    """One changed key. The entry of a deletion has only `key` and `mod_revision`."""
+    """One changed key. The entry of a deletion has only `key` and `mod_revision`.
+
+    `previous` is the key before the change, if the watch has asked for it and the history has it. `ends_revision` marks
+    the last watched change of a transaction.
+    """
 
     entry: Entry
     deleted: bool
+    previous: Entry | None = field(default=None, compare=False)
+    ends_revision: bool = field(default=True, compare=False)
+
+
+@dataclass(frozen=True)
+class Page:
+    """A part of the keys with a prefix, in their order. `more`: further keys follow."""
+
+    entries: list[Entry]
+    revision: int
+    more: bool
 
 
 class Listing(list[Entry]):
@@ -47,6 +63,8 @@ def listing_of(raw: Any) -> Listing:
 
 class Transaction(Handle[Mode]):
     """Changes several keys at once, if all conditions hold. Nothing is sent before commit()."""
+
+    _may_hold = False
 
     def if_unchanged(self, entry: Entry) -> Self:
         """The key was neither changed nor deleted since `entry` was read."""
@@ -99,6 +117,8 @@ class Transaction(Handle[Mode]):
 class Cache(Handle[Mode]):
     """The keys with a prefix in memory, which stay readable while no server answers."""
 
+    _may_hold = False
+
     def get(self, key: Data) -> Entry | None:
         """Returns None if the key does not exist."""
         try:
@@ -123,4 +143,8 @@ class Cache(Handle[Mode]):
     @operation
     async def wait_for(self, revision: int, timeout: Duration | None = None) -> None:
         """Waits until the cache has a revision, such as the result of put()."""
-        await self._result(self._inner.wait_for(revision, timeout))
+        if self.revision < max(revision, 1):
+            await self._result(self._inner.on_revision(revision), timeout)
+
+    def _first_view(self) -> _native.Channel:
+        return expect(_native.Channel, self._object.on_revision(0))

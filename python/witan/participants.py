@@ -5,21 +5,24 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Generic, Literal
 
-from witan._codec import Data, Duration, decode, text
+from witan import _native
+from witan._cancelling import CancelledAfter
+from witan._codec import Data, Duration, decode, expect, text
 from witan._handle import Handle, inner_of
-from witan._handlers import Handlers, Returns, body_of, result_of
+from witan._handlers import Handlers, Returns, result_of
 from witan._modes import Mode
+from witan.attempts import Task
 from witan.holdings import Holding, Stop
 from witan.messages import Messenger, Request
 from witan.placement_records import Holder
-from witan.runners import Runner
-from witan.tasks import Task, TaskQueue
+from witan.runners import Run, Runner
+from witan.tasks import TaskQueue
 
 
 class Role(Holding[Mode]):
     """A replica in a state. release() makes the replica step down, but close() and `with` only end this object."""
 
-    _ends_with_close = False
+    _may_hold = False  # the participant holds the replica
 
     def __init__(self, owner: Handle[Mode] | Mode, native: Any) -> None:
         super().__init__(owner, native)
@@ -69,14 +72,18 @@ class Participant(Handle[Mode]):
                 step = (native.source(), native.target(), native.reason())
                 data = _NO_DATA if storage is None else native.data()
                 fields = (role.partition, role, Stop(self._mode, native.stop_token()), *step, *data)
-                await result_of(handler(decode(Transition, fields)))
+                transition = decode(Transition, fields)
+                with CancelledAfter(transition.stop, f"a transition of partition {role.partition}"):
+                    await result_of(handler(transition))
 
-            def start(handlers: Handlers) -> Any:
+            def start(handlers: Handlers) -> Run:
+                started = _native.Channel.make()
+                changes = handlers.serve(handler, change)
                 if storage is None:
-                    return self._inner.run(None, handlers.serve(handler, change))
-                return self._inner.run_with_data(None, handlers.serve(handler, change), (storage,))
+                    return Run(self._inner.with_start_notice(started).run(None, changes), started)
+                return Run(self._inner.with_start_notice(started).run_with_data(None, changes, (storage,)), started)
 
-            return Runner(self, start)
+            return Runner(self, "the participant", start)
 
         return decorate
 
@@ -95,7 +102,7 @@ class Participant(Handle[Mode]):
             async def answer(request: Any, native: Any) -> Data:
                 keys, call = request
                 with contextlib.closing(Role(mode, native)) as role:
-                    return await body_of(function(Request(mode, call, keys), role))
+                    return await Request(mode, call, keys)._run(function, role)
 
             with Handlers(mode) as handlers:
                 self._inner.handle(inner_of(messenger), method, handlers.serve(function, answer, may_refuse=True))
@@ -104,19 +111,25 @@ class Participant(Handle[Mode]):
         return register
 
     def worker(
-        self, queue: TaskQueue[Mode], *, capacity: int = 1, tags: Sequence[str] = (), grace: Duration = 0
+        self,
+        queue: TaskQueue[Mode],
+        *,
+        capacity: int = 1,
+        tags: Sequence[str] = (),
+        grace: Duration = 0,
+        cancel_at_stop: bool = False,
     ) -> Callable[[TaskHandler[Mode]], Runner[Mode]]:
         """As TaskQueue.worker(), but a task with a partition_task_id() runs at the primary of its partition."""
 
         def decorate(handler: TaskHandler[Mode]) -> Runner[Mode]:
             async def attempt(native_task: Any, native_role: Any) -> Data:
                 with contextlib.closing(Role(self._mode, native_role)) as role:
-                    return await Task(self._mode, native_task)._run(handler, role)
+                    return await Task(self._mode, native_task, cancel_at_stop)._run(handler, role)
 
-            def start(handlers: Handlers) -> Any:
-                options = (capacity, tags, "", grace, None)
-                return self._inner.work(inner_of(queue), None, handlers.serve(handler, attempt), options)
+            def start(handlers: Handlers) -> Run:
+                attempts, options = handlers.serve(handler, attempt), (capacity, tags, "", grace, None)
+                return expect(TaskQueue, queue)._work(lambda native: self._inner.work(native, None, attempts, options))
 
-            return Runner(self, start)
+            return Runner(self, "the worker of the participant", start)
 
         return decorate

@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from witan import _native
 from witan._codec import Data, Duration, decode, encode, expect, text
-from witan._handle import Handle, checked, inner_of, operation
+from witan._handle import Handle, checked, inner_of
 from witan._handlers import Handlers, Returns
 from witan._modes import Mode
+from witan._operations import operation
 from witan.placement_records import (
     DataStatus,
     Drain,
@@ -23,7 +24,7 @@ from witan.placement_records import (
     PlacementStatus,
     PlanRequest,
 )
-from witan.runners import Runner
+from witan.runners import Run, Runner
 
 if TYPE_CHECKING:
     from witan.sessions import Session
@@ -72,7 +73,7 @@ class HolderSet(Handle[Mode]):
 
 
 class Placement(Handle[Mode]):
-    """Defines and manages a placement."""
+    """Defines and manages a placement. All calls but ensure() raise NotFoundError if it does not exist."""
 
     @operation
     async def ensure(self, spec: PlacementSpec, *, strict: bool = False, min_holders: int = 1) -> PlacementSettings:
@@ -158,7 +159,9 @@ class Placement(Handle[Mode]):
     def controller(self, session: Session[Mode], *, name: str = "", planner: Planner | None = None) -> Runner[Mode]:
         """Returns a Runner that takes part in the election of the controller, without being a participant."""
 
-        def start(handlers: Handlers) -> Any:
-            return self._inner.control(inner_of(session), None, (name, handlers.decoding(planner, PlanRequest), None))
+        def start(handlers: Handlers) -> Run:
+            options = (name, handlers.decoding(planner, PlanRequest), None)
+            # A controller may wait for its election for ever, so a readable placement counts as its start.
+            return Run(self._inner.control(inner_of(session), None, options), self._inner.settings())
 
-        return Runner(expect(Handle, session), start)
+        return Runner(expect(Handle, session), "the controller", start)

@@ -1,18 +1,22 @@
 """The service registry: servers register their instances, and callers pick a healthy one."""
 
+import sys
+import warnings
 import weakref
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
-from witan._codec import Data, Duration, decode, encode
-from witan._handle import Handle, checked, operation
+from witan import _native, errors
+from witan._codec import Data, Duration, decode, encode, expect
+from witan._handle import Handle, checked
 from witan._modes import Mode
+from witan._operations import operation
 from witan.streams import Stream
 
 Health = Literal["passing", "warning", "critical"]
 Balance = Literal["round-robin", "random-of-two"]
-NO_VIEW = (0, ())
+_NO_VIEW = (0, ())
 
 
 @dataclass(frozen=True)
@@ -50,13 +54,23 @@ class Registration(Handle[Mode]):
 
     @operation
     async def set_health(self, health: Health, note: str = "") -> None:
-        """Waits until the cluster has the health. After an outage the attempts go on in the background."""
+        """Waits until the cluster has the health. After an outage the attempts go on in the background.
+
+        Raises ExistsError if a later registration has replaced the instance.
+        """
         self._inner.set_health(encode(Health, health), note)
         await self._result(self._inner.confirm())
+
+    def __del__(self, is_exit: Callable[[], bool] = sys.is_finalizing) -> None:
+        if not is_exit() and self._object is not None and not self._is_inherited:
+            message = "a Registration has lost its last reference, so its instance is gone; keep it, or use `with`"
+            warnings.warn(message, ResourceWarning, stacklevel=2)
 
 
 class Service(Handle[Mode]):
     """The last known instances of a service, also while no server answers."""
+
+    _may_hold = False
 
     def pick(self, key: Data | None = None) -> Instance:
         """Returns an instance that is not critical, the same for the same key. Raises NotFoundError without one.
@@ -74,8 +88,11 @@ class Service(Handle[Mode]):
 
     @property
     def instances(self) -> list[Instance]:
-        """All instances, also the critical ones."""
-        return decode(list[Instance], self._inner.view()[1])
+        """All instances, also the critical ones. Raises UnavailableError in a forked child that has no view yet."""
+        number, instances = self._inner.view()
+        if number == 0:
+            raise errors.UnavailableError("the registry is not read yet")
+        return decode(list[Instance], instances)
 
     @property
     def age(self) -> float:
@@ -86,6 +103,9 @@ class Service(Handle[Mode]):
         """Yields the instances, now and after changes."""
         return Stream(
             self,
-            lambda last: self._inner.next((last[0], ()) if last else NO_VIEW, None),
+            lambda last: self._inner.on_next((last[0], ()) if last else _NO_VIEW),
             lambda raw: [decode(list[Instance], checked(raw)[1])],
         )
+
+    def _first_view(self) -> _native.Channel:
+        return expect(_native.Channel, self._object.on_next(_NO_VIEW))

@@ -1,12 +1,15 @@
 """Router: finds the participants that serve a key of a placement, and calls them."""
 
+import contextlib
+import time
 from collections.abc import Iterable
 from dataclasses import dataclass
 
 from witan import errors
 from witan._codec import Data, Duration, decode
-from witan._handle import Handle, inner_of, operation
-from witan._modes import Mode
+from witan._handle import Handle, inner_of, limit_of
+from witan._modes import Mode, time_until
+from witan._operations import operation
 from witan.messages import Messenger, Reply
 from witan.streams import Stream, one_event
 
@@ -39,7 +42,9 @@ class Scattered:
 
 
 class Router(Handle[Mode]):
-    """Keeps its last table while no server answers."""
+    """Keeps its last table while no server answers. Calls raise NotFoundError if the placement does not exist."""
+
+    _may_hold = False
 
     @operation
     async def partitions(self) -> int:
@@ -49,7 +54,17 @@ class Router(Handle[Mode]):
     @operation
     async def find(self, key: Data, timeout: Duration | None = 30) -> Route:
         """Returns the primary of the key's partition, and waits while there is none."""
-        return decode(Route, await self._result(self._inner.find(key, timeout)))
+        deadline = time.monotonic() + limit_of(timeout)
+        not_yet = contextlib.suppress(errors.TimeoutError, errors.UnavailableError)
+        with not_yet:
+            return decode(Route, self._inner.find(key))
+        # The stream begins with the present table, so no change since the first look is missed.
+        with contextlib.closing(self.changes()) as changes, contextlib.suppress(errors.TimeoutError):
+            while time.monotonic() < deadline:
+                await changes._next(time_until(deadline))
+                with not_yet:
+                    return decode(Route, self._inner.find(key))
+        return decode(Route, self._inner.find(key))  # raises the reason
 
     @operation
     async def replicas(self, partition: int) -> list[Route]:

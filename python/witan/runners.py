@@ -1,35 +1,54 @@
 """Runner: a worker, a participant or a controller."""
 
 import asyncio
+import os
+import time
 from collections.abc import Callable
-from typing import Self
+from typing import Any, NamedTuple, Self, TypeVar
 
 from witan import _native, errors
+from witan._bells import LoopBell
 from witan._codec import Duration
-from witan._handle import Handle, checked, limit_of, operation
+from witan._endings import Ending
+from witan._handle import Handle, checked, limit_of
 from witan._handlers import Handlers, log
-from witan._modes import Async, LoopBell, Mode
+from witan._listeners import Listener, Once
+from witan._modes import Async, Blocking, Mode, complete, time_until
+from witan._operations import operation
 
-_QUIET_STOP_S = 2  # a longer stop is explained in the log
+OnEnd = TypeVar("OnEnd", bound=Callable[[errors.Error | None], object])
+_QUIET_S = 2  # a longer start or stop is explained in the log
+
+
+class Run(NamedTuple):
+    """The native side of a Runner."""
+
+    outcome: _native.Channel
+    started: _native.Channel  # gets a value when the cluster has accepted the Runner; else ends, or gets an error
+    own_session: Any = None  # a session that no Session reports on
 
 
 class Runner(Handle[Mode]):
     """Runs once, over any number of lost leases: in run(), or in the background during a `with` block.
 
-    Ctrl-C, a cancellation and the end of the block stop it, and wait for its handlers. A second Ctrl-C or cancellation
-    ends that wait.
+    The entry of the block raises the error of a start that fails within 2 s. A later error is logged at once, and
+    raised at the end of the block. Ctrl-C, a cancellation and the end of the block stop the Runner, and wait for its
+    handlers. A second Ctrl-C or cancellation ends that wait.
     """
 
-    def __init__(self, owner: Handle[Mode], start: Callable[[Handlers], _native.Channel]) -> None:
+    def __init__(self, owner: Handle[Mode], name: str, start: Callable[[Handlers], Run]) -> None:
         super().__init__(owner, start)
+        self._name = name  # for the log
         self._outcome: _native.Channel | None = None
         self._stops = False
+        self._is_in_block = False
+        self._end = Once()
         self._guard: asyncio.Task[None] | None = None  # during `async with`
 
     @operation
     async def run(self) -> None:
-        """Returns after stop(). Raises the error that ends the work earlier, such as a missing right."""
-        await self._begin()
+        """Returns after stop(). Raises the error that ends the work earlier, such as RefusedError without a right."""
+        self._start()
         try:
             await self._has_ended(None)
         except GeneratorExit:
@@ -50,9 +69,18 @@ class Runner(Handle[Mode]):
         if self._outcome is not None:
             self._outcome.request_stop()
 
-    def close(self) -> None:
+    def on_end(self, function: OnEnd) -> OnEnd:
+        """A decorator for a function that gets the error that has ended the work, or None after a stop."""
+        self._end.listen(Listener(self._mode, function))
+        return function
+
+    def _close(self) -> None:
         self.stop()
-        super().close()
+        super()._close()
+
+    def _add_to(self, ending: Ending) -> None:
+        if self._outcome is not None:
+            ending.runs.append(self._outcome)
 
     async def __aenter__(self) -> Self:
         await super().__aenter__()
@@ -69,36 +97,76 @@ class Runner(Handle[Mode]):
                 await self._finish_quietly()
             raise
 
-    async def _begin(self) -> None:
+    def _start(self) -> _native.Channel:
+        """Returns Run.started."""
         if self._outcome is not None:
             raise errors.RefusedError("a Runner runs only once; make a new one")
         with Handlers(self._mode) as handlers:
-            self._outcome = self._inner(handlers)
+            run: Run = self._inner(handlers)
+        self._outcome = run.outcome
+        self._process = os.getpid()  # a Runner from before a fork belongs to the process that starts it
+        if run.own_session is not None:
+            self._watch = self._client._notify("of_losses", run.own_session, self._report_loss)
+        self._client._notify("of_end", run.outcome, self._report_end)
         if isinstance(self._mode, Async):
             LoopBell.current().runners.add(self)
         if self._stops:
             self.stop()
+        return run.started
+
+    async def _begin(self) -> None:
+        """The block also begins without a server, because a program must be able to start during an outage."""
+        deadline = time.monotonic() + _QUIET_S
+        started = self._start()
+        try:
+            news = await self._mode.read(started, _QUIET_S)
+        except (asyncio.CancelledError, KeyboardInterrupt):
+            await self._finish_quietly()
+            raise
+        has_started = bool(news and not isinstance(news[0], errors.Error))
+        if not has_started and not await self._has_ended(time_until(deadline)):
+            log.warning("%s has not started after %d s, and keeps trying", self._name, _QUIET_S)
+        # An error before the next line is raised here, and a later one is logged.
+        self._is_in_block = True
+        checked(self._error())
+
+    def _error(self) -> errors.Error | None:
+        """Does not wait."""
+        news = self._outcome and complete(Blocking().read(self._outcome, 0, peeks=True))
+        return news[0] if news else None
+
+    def _report_loss(self) -> None:
+        log.warning("%s has lost its lease with its running tasks, and joins again", self._name)
+
+    def _report_end(self) -> None:
+        self._watch = None
+        error = self._error()
+        is_first = self._end.happen(error)
+        if is_first and error is not None and self._is_in_block:
+            log.error("%s has ended: %s", self._name, error)
 
     async def _has_ended(self, timeout: Duration | None) -> bool:
         if self._outcome is None:
             raise errors.RefusedError("the Runner has not started; use run() or `with`")
         news = await self._mode.read(self._outcome, limit_of(timeout), peeks=True)
         if news:
+            self._report_end()  # the notice may find this object gone
             checked(news[0])
         return news is not None
 
-    async def _finish(self) -> None:
+    async def _finish(self, has_failed: bool) -> None:
+        self._is_in_block = False
         self.stop()
         if self._guard is not None:
             self._guard.cancel()
             self._guard = None
-        if not await self._has_ended(_QUIET_STOP_S):
+        if not await self._has_ended(_QUIET_S):
             log.warning("waiting for the running handlers; Ctrl-C ends the wait")
             await self._has_ended(None)
 
     async def _finish_quietly(self) -> None:
         """An error must not replace the interruption."""
         try:
-            await self._finish()
+            await self._finish(has_failed=True)
         except errors.Error as error:
             log.warning("the stop has failed: %s", error)

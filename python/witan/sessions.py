@@ -6,12 +6,16 @@ from typing import TypeVar
 
 from witan import _native
 from witan._codec import Data, Duration, encode
-from witan._handle import Handle, operation
+from witan._config_source import ConfigSource, Following
+from witan._endings import Ending
+from witan._handle import Handle
 from witan._handlers import Handlers, log
+from witan._listeners import Listener
 from witan._modes import Blocking, Mode
-from witan.config import Config, ParsedValues
+from witan._operations import opening
+from witan.config import Config
 from witan.coordination import Barrier, Counter, Election, Round
-from witan.holdings import Holding
+from witan.holdings import Holding, OnLoss
 from witan.messages import Messenger
 from witan.participants import Participant
 from witan.placement import Planner
@@ -33,34 +37,66 @@ class Session(Handle[Mode]):
     Nothing else may be stored below the name of a recipe. A timeout of 0 waits only for the answer of a server.
     """
 
+    def __init__(self, client: Handle[Mode], ttl: Duration, raise_on_loss: bool) -> None:
+        super().__init__(client, _native.Session.make(client._inner, ttl))
+        self._ttl, self._raises = ttl, raise_on_loss
+        self._listeners: list[Listener] = []
+        self._watch = self._client._notify("of_losses", self._inner, self._report_loss)
+
+    def on_loss(self, function: OnLoss) -> OnLoss:
+        """A decorator for a function that runs each time that the lease is lost. The loss is logged anyway."""
+        self._listeners.append(Listener(self._mode, function))
+        return function
+
+    def _report_loss(self) -> None:
+        log.warning("a session has lost its lease with all its locks, and takes a new lease")
+        for listener in self._listeners.copy():
+            listener()
+
+    @property
+    def _raises_on_loss(self) -> bool:
+        return self._raises
+
+    def _add_to(self, ending: Ending) -> None:
+        if (native := self._object) is not None:
+            ending.sessions.append(native)
+        super()._add_to(ending)
+
+    def _close(self) -> None:
+        self._watch = None
+        super()._close()
+
     @property
     def remaining(self) -> float:
         """The seconds for which the lease is certainly valid; 0 while there is none."""
         return float(self._inner.remaining())
 
-    @operation
+    @opening
     async def lock(self, name: str, timeout: Duration | None = None) -> Holding[Mode]:
-        """Waits for the lock, which is fair and not reentrant. The attempts of one session exclude each other, too."""
+        """Waits for the lock, which is fair and not reentrant. The attempts of one session exclude each other, too.
+
+        Raises RefusedError if a foreign key is below the name, as the other recipes do.
+        """
         return Holding(self, await self._result(_native.Mutex.make(self._inner, name).lock(timeout)))
 
-    @operation
+    @opening
     async def read_lock(self, name: str, timeout: Duration | None = None) -> Holding[Mode]:
         """Waits until all earlier attempts of write_lock() have ended. The name must not be one of lock()."""
         return Holding(self, await self._result(_native.SharedMutex.make(self._inner, name).lock_shared(timeout)))
 
-    @operation
+    @opening
     async def write_lock(self, name: str, timeout: Duration | None = None) -> Holding[Mode]:
         """Waits until all earlier attempts of read_lock() and write_lock() have ended."""
         return Holding(self, await self._result(_native.SharedMutex.make(self._inner, name).lock(timeout)))
 
-    @operation
+    @opening
     async def semaphore(self, name: str, permits: int, timeout: Duration | None = None) -> Holding[Mode]:
-        """Waits for one of the permits, whose number all programs must agree on."""
+        """Waits for one of the permits, whose number all programs must agree on; else raises RefusedError."""
         return Holding(self, await self._result(_native.Semaphore.make(self._inner, name, permits).acquire(timeout)))
 
-    @operation
+    @opening
     async def double_barrier(self, name: str, count: int, timeout: Duration | None = None) -> Round[Mode]:
-        """Waits until `count` participants have arrived."""
+        """Waits until `count` participants have arrived. Raises RefusedError if others use another count."""
         return Round(self, await self._result(_native.DoubleBarrier.make(self._inner, name, count).enter(timeout)))
 
     def barrier(self, name: str) -> Barrier[Mode]:
@@ -77,7 +113,7 @@ class Session(Handle[Mode]):
 
     def queue(self, name: str) -> TaskQueue[Mode]:
         """Names a queue whose workers use this session."""
-        return TaskQueue(self, _native.TaskQueue.make(self._inner, name))
+        return TaskQueue(self, _native.TaskQueue.make(self._inner, name), name)
 
     def messenger(
         self,
@@ -101,7 +137,7 @@ class Session(Handle[Mode]):
         options = (id, listen, advertise, data, concurrency, queue_bytes, paths_of(cacert, cert, key, crl))
         return Messenger(self, _native.Messenger.make(self._inner, group, options))
 
-    @operation
+    @opening
     async def config(
         self,
         name: str,
@@ -112,22 +148,22 @@ class Session(Handle[Mode]):
         program: str = "",
         parse_timeout: Duration = 10,
         timeout: Duration | None = 30,
+        follow_in_children: bool = False,
     ) -> Config[T, Mode]:
         """Follows a configuration, and waits for a version: from the servers, the cache file, or the fallback.
 
         The parser runs on a thread, and also gets versions that are never activated. It rejects one by an exception.
-        After an OSError it is asked again.
+        After an OSError it is asked again. A forked child follows from its first use of the Config on, and with
+        `follow_in_children` from the fork on. Raises InvalidError if the parser rejects the fallback.
         """
-        values = ParsedValues(parser)
-        changes = _native.Channel.make()
-        options = (*paths_of(cache_file), fallback, program, parse_timeout)
+        [file] = paths_of(cache_file)
+        source = ConfigSource(name, parser, file, fallback, program, parse_timeout, self._ttl, follow_in_children)
+        following = Following(source)
         with Handlers(Blocking()) as handlers:
-            parse = handlers.serve(parser, values.parse, may_refuse=True)
-            start = _native.ConfigStart.make(self._inner, name).follow(parse, options, changes)
-            config = Config(self, await self._result(start), values, changes)
+            config = Config(self, await self._result(following.start(handlers, self._inner)), following)
         return await config._ready(config._inner.wait_ready(timeout))
 
-    @operation
+    @opening
     async def register(self, service: str, instance: Instance, probe: Probe | None = None) -> Registration[Mode]:
         """Waits until the cluster has the instance. With a probe, it is critical until the first success."""
         records = encode(Instance, instance), encode(Probe, probe or Probe("none"))

@@ -7,8 +7,9 @@ from typing import Any, Generic, Self, TypeVar
 
 from witan import _native, errors
 from witan._codec import Duration, decode
-from witan._handle import Handle, checked, limit_of, operation
+from witan._handle import Handle, checked, limit_of
 from witan._modes import Async, Mode, complete
+from witan._operations import operation
 
 T = TypeVar("T")
 _ACCEPT_S = 30
@@ -19,6 +20,8 @@ class Stream(Handle[Mode], Generic[T, Mode]):
 
     `with` waits up to 30 s until a server has accepted the subscription, so that all later changes are part of it.
     """
+
+    _may_hold = False
 
     def __init__(
         self, owner: Handle[Mode], subscribe: Callable[[Any], _native.Channel], events_of: Callable[[Any], Iterable[T]]
@@ -35,10 +38,10 @@ class Stream(Handle[Mode], Generic[T, Mode]):
         """Returns the next event. No event is lost by a TimeoutError or a cancellation."""
         return await self._next(timeout)
 
-    def close(self) -> None:
+    def _close(self) -> None:
         self._is_closed = True
         if (channel := self._object) is not None:
-            super().close()
+            super()._close()
             channel.close()
             self._events.clear()
 
@@ -62,14 +65,14 @@ class Stream(Handle[Mode], Generic[T, Mode]):
         """Another thread or a signal handler may close the stream meanwhile."""
         self._object = self._subscribe(self._last)
         if self._is_closed:
-            self.close()
+            self._close()
 
     def _add(self, value: Any) -> None:
         self._last = value
         try:
             self._events.extend(self._events_of(value))
         except errors.Error:
-            self.close()
+            self._close()
             raise
 
     def __iter__(self) -> Self:

@@ -3,12 +3,29 @@
 import datetime
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Literal
+from typing import Any, Literal, Protocol
 
 from witan._codec import Data, Duration
 
 TaskState = Literal["waiting", "running", "done", "failed", "cancelled"]
 Overlap = Literal["allow", "skip"]
+
+
+class HasId(Protocol):
+    @property
+    def id(self) -> str: ...
+
+
+TaskId = str | HasId  # an id, or the result of a submission
+
+
+def id_of(task: TaskId) -> Any:
+    """Leaves wrong types to the native module, as ids_of() does."""
+    return getattr(task, "id", task)
+
+
+def ids_of(tasks: Sequence[TaskId]) -> Any:
+    return tasks if isinstance(tasks, str | bytes) else [id_of(task) for task in tasks]
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -2,76 +2,92 @@
 
 from __future__ import annotations
 
-import asyncio
 import builtins
-from collections.abc import Callable, Iterable, Sequence
-from typing import Any
+import dataclasses
+from collections.abc import Callable, Coroutine, Iterable, Sequence
+from typing import Any, ParamSpec, TypeVar, Unpack, overload
 
-from witan import errors
-from witan._codec import Data, Duration, decode, encode, text
-from witan._handle import Handle, operation
-from witan._handlers import Handlers, Returns, body_of, is_cancellation, result_of
+from witan import _function_calls, _native, errors
+from witan._codec import Data, Duration, decode, delay_of, encode, expect
+from witan._function_workers import Functions, current_task
+from witan._handle import Handle, checked
+from witan._handlers import Handlers, Returns, check_handler
 from witan._modes import Mode
-from witan.holdings import Holding
+from witan._operations import operation
+from witan.attempts import Task as Task
+from witan.functions import FunctionOptions, TaskDecorator, TaskFunction
 from witan.keys import Transaction
-from witan.runners import Runner
+from witan.runners import Run, Runner
 from witan.streams import Stream, one_event
 from witan.task_records import (
     Overlap,
     SubmittedTask,
     TaskCounts,
+    TaskId,
     TaskInfo,
     TaskListing,
     TaskSchedule,
     TaskSpec,
     TaskState,
     WorkerInfo,
+    id_of,
+    ids_of,
 )
 
+P = ParamSpec("P")
+R = TypeVar("R")
+_OWN_TTL_S = 10  # the default of a session
 TaskRule = Callable[[TaskInfo, list[WorkerInfo]], Returns[int | None]]
-
-
-class Task(Holding[Mode]):
-    """One attempt, which is held until its handler returns. release() gives the task back without spending it.
-
-    `stop` is set at the timeout, by cancel(), with the loss of the lease, and when the worker stops. A handler that
-    has seen that and returns None gives the task back, too.
-    """
-
-    _ends_with_close = False
-
-    def __init__(self, mode: Mode, native: Any) -> None:
-        super().__init__(mode, native)
-        self.id = text(native.id())
-        self.data: bytes = native.data()
-        self.attempt: int = native.attempt()
-        self.generation: int = native.generation()
-        self._completes_itself = False
-
-    def completion(self, result: Data = b"") -> Transaction[Mode]:
-        """Returns a transaction that ends the task, so that its changes happen exactly once. It must be committed."""
-        self._completes_itself = True
-        return Transaction(self, self._inner.completion(result))
-
-    async def _run(self, handler: Callable[..., Any], *more: object) -> Data:
-        """Gives the task back if its handler was cancelled, or has obeyed `stop` by a bare return."""
-        try:
-            result = await result_of(handler(self, *more))
-            if self._completes_itself:
-                return b""
-            if result is None and self.stop._was_seen:
-                self.release()
-            return await body_of(result)
-        except asyncio.CancelledError as error:
-            if is_cancellation(error):
-                self.release()
-            raise
-        finally:
-            self.close()
 
 
 class TaskQueue(Handle[Mode]):
     """Tasks start, and schedules tick, only while the queue has a worker."""
+
+    def __init__(self, owner: Handle[Mode], native: Any, name: str) -> None:
+        super().__init__(owner, native)
+        self.name = name
+        self._functions = Functions()
+        self._remake = lambda client: _native.TaskQueue.of_client(client, name)
+
+    @overload
+    def task(
+        self, function: Callable[P, Coroutine[Any, Any, R]], /
+    ) -> TaskFunction[P, Coroutine[Any, Any, R], R, Mode]: ...
+    @overload
+    def task(self, function: Callable[P, R], /) -> TaskFunction[P, R, R, Mode]: ...
+    @overload
+    def task(self, /, *, name: str = "", **options: Unpack[FunctionOptions]) -> TaskDecorator[Mode]: ...
+    def task(self, function: Any = None, /, *, name: str = "", **options: Unpack[FunctionOptions]) -> Any:
+        """A decorator, with or without options, that makes a TaskFunction. Arguments and result travel as JSON.
+
+        Tasks refer to the function by `name`, which is "module.function" by default. Raises ExistsError if another
+        function has the name, and InvalidError above 97 bytes.
+        """
+
+        def decorate(function: Callable[..., Any]) -> Any:
+            check_handler(self._mode, function)
+            return TaskFunction(self, function, self._functions.add(function, name), TaskSpec(**options))
+
+        return decorate if function is None else decorate(function)
+
+    def function_worker(
+        self, *, capacity: int = 1, tags: Sequence[str] = (), name: str = "", grace: Duration = 20
+    ) -> Runner[Mode]:
+        """Returns a worker for the functions that task() of this object has decorated. Raises InvalidError without any.
+
+        When the worker stops, `async def` functions are cancelled after `grace`, and their tasks are given back.
+        """
+        tags = _function_calls.with_tags(tags, self._functions.names())
+        worker = self.worker(capacity=capacity, tags=tags, name=name, grace=grace, cancel_at_stop=True)
+        return worker(self._functions.handler(self._mode))
+
+    def current_task(self) -> Task[Mode]:
+        """Within a function of task(): returns its attempt. Raises NotFoundError unless a worker has called it."""
+        return current_task()
+
+    def completion(self, result: object = None) -> Transaction[Mode]:
+        """Within a function of task(): as Task.completion(). `result` replaces the value that the function returns."""
+        return self.current_task().completion(_function_calls.encode_result(result) or b"")
 
     @operation
     async def submit(
@@ -81,7 +97,7 @@ class TaskQueue(Handle[Mode]):
         id: str = "",
         priority: int = 0,
         tags: Sequence[str] = (),
-        after: Sequence[str] = (),
+        after: Sequence[TaskId] = (),
         delay: Duration = 0,
         max_attempts: int = TaskSpec.max_attempts,
         timeout: Duration = TaskSpec.timeout,
@@ -91,18 +107,22 @@ class TaskQueue(Handle[Mode]):
         """Adds a task unless its id exists, so a call with an id can be repeated after any error.
 
         The task needs a worker with all `tags`, and the tasks `after` must be done. `timeout` limits each attempt. The
-        pause `backoff` doubles after each failure. The task stays for `retention` after its end.
+        pause `backoff` doubles after each failure. The task stays for `retention` after its end. Raises
+        NotFoundError for an unknown task in `after`.
         """
-        spec = (id, data, priority, tags, after, delay, max_attempts, timeout, backoff, retention)
+        spec = (id, data, priority, tags, ids_of(after), delay_of(delay), max_attempts, timeout, backoff, retention)
         return decode(SubmittedTask, await self._result(self._inner.submit(spec)))
 
     @operation
     async def submit_all(self, tasks: Iterable[TaskSpec]) -> builtins.list[SubmittedTask]:
         """Submits many tasks, but not atomically. Raises the first error. With ids, the call can be repeated."""
-        results = await self._result(self._inner.submit_all(encode(list[TaskSpec], tasks)))
+        specs = [dataclasses.replace(task, delay=delay_of(expect(TaskSpec, task).delay)) for task in tasks]
+        results = await self._result(self._inner.submit_all(encode(list[TaskSpec], specs)))
         if failed := [index for index, result in enumerate(results) if isinstance(result, errors.Error)]:
             first = results[failed[0]]
-            raise type(first)(f"{len(failed)} of {len(results)} tasks have failed, first index {failed[0]}: {first}")
+            first.args = (f"{len(failed)} of {len(results)} tasks have failed, first index {failed[0]}: {first}",)
+            first.ran = first.ran if len(results) == 1 else None  # other tasks may be stored
+            checked(first)
         return decode(list[SubmittedTask], results)
 
     def worker(
@@ -113,30 +133,43 @@ class TaskQueue(Handle[Mode]):
         name: str = "",
         grace: Duration = 0,
         rule: TaskRule | None = None,
+        cancel_at_stop: bool = False,
     ) -> Callable[[Callable[[Task[Mode]], Returns[Data | None]]], Runner[Mode]]:
         """A decorator that makes a Runner of a handler, of which `capacity` run at once.
 
         The handler returns the result. An exception fails the attempt, and InvalidError the whole task. When the worker
-        stops, Task.stop is set after `grace`. `rule` returns the index of the worker for a task, or None to wait.
+        stops, Task.stop is set after `grace`; only with `cancel_at_stop` does that cancel an `async def` handler.
+        `rule` returns the index of the worker for a task, or None to wait.
         """
 
         def decorate(handler: Callable[[Task[Mode]], Returns[Data | None]]) -> Runner[Mode]:
             async def attempt(native: Any) -> Data:
-                return await Task(self._mode, native)._run(handler)
+                return await Task(self._mode, native, cancel_at_stop)._run(handler)
 
-            def start(handlers: Handlers) -> Any:
+            def start(handlers: Handlers) -> Run:
                 options = (capacity, tags, name, grace, handlers.decoding(rule, TaskInfo, list[WorkerInfo]))
-                return self._inner.work(None, handlers.serve(handler, attempt), options)
+                return self._work(lambda native: native.work(None, handlers.serve(handler, attempt), options))
 
-            return Runner(self, start)
+            return Runner(self, f"the worker of {self.name!r}", start)
 
         return decorate
 
+    def _work(self, work: Callable[[Any], _native.Channel]) -> Run:
+        """Calls `work` with a native queue. The worker takes a session unless the queue has one of this process."""
+        native, started, session = self._inner, _native.Channel.make(), None
+        try:
+            if self._owner is self._client or expect(Handle, self._owner)._is_inherited:
+                session = _native.Session.make(self._client._inner, _OWN_TTL_S)
+                native = _native.TaskQueue.make(session, self.name)
+            return Run(work(native.with_start_notice(started)), started, session)
+        finally:
+            del native, session  # a traceback must not keep the lease
+
     @operation
-    async def get(self, id: str) -> TaskInfo | None:
+    async def get(self, id: TaskId) -> TaskInfo | None:
         """Returns None for an unknown id, also after the retention."""
         try:
-            return decode(TaskInfo, await self._result(self._inner.get(id)))
+            return decode(TaskInfo, await self._result(self._inner.get(id_of(id))))
         except errors.NotFoundError:
             return None
 
@@ -147,28 +180,28 @@ class TaskQueue(Handle[Mode]):
         return decode(TaskListing, (tasks, workers, ignored))
 
     @operation
-    async def wait(self, id: str, timeout: Duration | None = None) -> TaskInfo:
-        """Waits until the task has ended in any way, which its `state` tells."""
-        return decode(TaskInfo, await self._result(self._inner.wait(id), timeout))
+    async def wait(self, id: TaskId, timeout: Duration | None = None) -> TaskInfo:
+        """Waits until the task has ended in any way, which its `state` tells. Raises NotFoundError without it."""
+        return decode(TaskInfo, await self._result(self._inner.wait(id_of(id)), timeout))
 
     @operation
     async def wait_all(self, timeout: Duration | None = None) -> TaskCounts:
         """Waits until no task is waiting or running."""
-        return decode(TaskCounts, await self._result(self._inner.wait_all(timeout)))
+        return decode(TaskCounts, await self._result(self._inner.on_idle(), timeout))
 
     def observe(self) -> Stream[TaskCounts, Mode]:
         """Yields the present numbers and later ones."""
         return Stream(self, lambda _: self._inner.observe(), one_event(TaskCounts))
 
     @operation
-    async def cancel(self, id: str) -> None:
-        """Ends a waiting or running task, which fails its dependants."""
-        await self._result(self._inner.cancel(id))
+    async def cancel(self, id: TaskId) -> None:
+        """Ends a waiting or running task, which fails its dependants. Raises NotFoundError, or RefusedError."""
+        await self._result(self._inner.cancel(id_of(id)))
 
     @operation
-    async def retry(self, id: str) -> None:
-        """Starts a new generation of a failed or cancelled task."""
-        await self._result(self._inner.retry(id))
+    async def retry(self, id: TaskId) -> None:
+        """Starts a new generation of a failed or cancelled task. Raises NotFoundError, or RefusedError."""
+        await self._result(self._inner.retry(id_of(id)))
 
     @operation
     async def purge(self, state: TaskState) -> int:
@@ -209,5 +242,5 @@ class TaskQueue(Handle[Mode]):
 
     @operation
     async def unschedule(self, name: str) -> None:
-        """Deletes a schedule. Its tasks stay."""
+        """Deletes a schedule. Its tasks stay. Raises NotFoundError."""
         await self._result(self._inner.unschedule(name))

@@ -16,6 +16,8 @@ class Server(Handle[Blocking]):
     The variable WITAN_BIN names the program. If it is missing, it is set to the program of this package.
     """
 
+    _may_hold = False
+
     def __init__(self) -> None:
         os.environ.setdefault("WITAN_BIN", witan_command.PROGRAM)
         super().__init__(Blocking(), _native.Process.make())

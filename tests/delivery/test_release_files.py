@@ -172,9 +172,11 @@ def test_image_is_small_and_has_no_other_program(tmp_path):
     assert (root / "var/lib/witan").stat().st_mode & 0o7777 == 0o1777
 
 
-def test_wheel_serves_on_old_glibc_and_asks_for_no_later_cpp_runtime(tmp_path, tmp_path_factory):
-    root, wheel = old_glibc(tmp_path_factory.mktemp("system") / "root"), release_files.find("*manylinux_2_34*.whl")
-    python = conda_forge.installed("python", "3.11", conda_forge.BUILD / "systems")  # build/python is the wheel's
+@pytest.mark.parametrize(("version", "abi"), [("3.11", "cp311"), ("3.13", "abi3")])
+def test_wheel_serves_on_old_glibc_and_asks_for_no_later_cpp_runtime(tmp_path, tmp_path_factory, version, abi):
+    root = old_glibc(tmp_path_factory.mktemp("system") / "root")
+    wheel = release_files.find(f"*{abi}-*manylinux_2_34*.whl")
+    python = conda_forge.installed("python", version, conda_forge.BUILD / "systems")  # build/python is the wheel's
     shutil.copytree(python, root / "usr", symlinks=True)
     shutil.copy(conda_forge.installed("libstdcxx", "16.2") / "lib/libstdc++.so.6", root / "lib64")
     shutil.copy(root / "usr/lib/libgcc_s.so.1", root / "lib64")
@@ -183,7 +185,7 @@ def test_wheel_serves_on_old_glibc_and_asks_for_no_later_cpp_runtime(tmp_path, t
     with zipfile.ZipFile(wheel) as files:
         in_process = [name for name in files.namelist() if ".so" in name and not name.startswith("witan_command/")]
     for name in in_process:
-        versions = run("readelf", "-V", root / "usr/lib/python3.11/site-packages" / name)
+        versions = run("readelf", "-V", root / f"usr/lib/python{version}/site-packages" / name)
         assert not re.search(r"GLIBCXX_3\.4\.3\d", versions), name
     program = """import witan, witan.testing
 with witan.testing.Server() as server, witan.Client(server.endpoint) as client, client.session() as session:

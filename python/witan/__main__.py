@@ -1,0 +1,104 @@
+"""python -m witan worker MODULE:QUEUE: runs the functions of a queue until SIGTERM or Ctrl-C."""
+
+import argparse
+import asyncio
+import importlib
+import json
+import logging
+import operator
+import os
+import signal
+import sys
+from typing import Any
+
+import witan
+from witan import _children
+from witan._handlers import log
+
+
+class UsageError(Exception):
+    pass
+
+
+class JsonLines(logging.Formatter):
+    def format(self, record: logging.LogRecord) -> str:
+        message = super().format(record)
+        return json.dumps({"time": record.created, "level": record.levelname, "logger": record.name, "text": message})
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="python -m witan")
+    parser.add_argument("--version", action="version", version=witan.__version__)
+    commands = parser.add_subparsers(required=True, metavar="worker")
+    add = commands.add_parser("worker", help="run the functions of a queue until SIGTERM or Ctrl-C").add_argument
+    add("queue", metavar="MODULE:QUEUE", help="a module, and its variable with the queue, such as shop.tasks:queue")
+    add("--capacity", type=int, default=8, metavar="N", help="tasks that run at once (default %(default)s)")
+    add("--tag", action="append", default=[], help="also take tasks with this tag; can be repeated")
+    add("--name", default="", help="for `witan task list` (default HOST:PID)")
+    add("--grace", type=float, default=20, metavar="SECONDS", help="for running tasks at a stop (default %(default)s)")
+    add("--json", action="store_true", help="log in JSON lines, unless the module sets up logging")
+    return parser.parse_args()
+
+
+def find_queue(target: str) -> witan.TaskQueue[Any]:
+    """An exception of the module itself keeps its traceback."""
+    module, _, variable = target.partition(":")
+    if not all(part.isidentifier() for part in f"{module}.{variable}".split(".")):
+        raise UsageError(f"expected MODULE:QUEUE, such as shop.tasks:queue, and not {target!r}")
+    try:
+        imported = importlib.import_module(module)
+    except ModuleNotFoundError as error:
+        if not f"{module}.".startswith(f"{error.name}."):
+            raise
+        raise UsageError(f"there is no module {module}; start in its folder, or set PYTHONPATH") from None
+    try:
+        queue = operator.attrgetter(variable)(imported)
+    except AttributeError:
+        raise UsageError(f"the module {module} has no variable {variable}") from None
+    if not isinstance(queue, witan.TaskQueue):
+        raise UsageError(f"{target} is a {type(queue).__name__}; name the result of client.queue()")
+    return queue
+
+
+def stop_at_signals(worker: witan.Runner[Any]) -> None:
+    """The first signal lets the running tasks end. The second one ends the sessions, so that others take over."""
+    process, received = os.getpid(), []
+
+    def on_signal(number: int, _frame: object) -> None:
+        received.append(number)
+        if os.getpid() == process and len(received) == 1:  # the children of a task inherit this handler
+            return worker.stop()
+        _children.end_all_clients()
+        signal.signal(number, signal.SIG_DFL)
+        signal.raise_signal(number)
+        os._exit(128 + number)  # the first process of a container ignores its own signal
+
+    for number in (signal.SIGTERM, signal.SIGINT):
+        signal.signal(number, on_signal)
+
+
+def work(options: argparse.Namespace) -> None:
+    queue = find_queue(options.queue)
+    output = logging.StreamHandler()
+    output.setFormatter(JsonLines() if options.json else logging.Formatter("%(asctime)s %(levelname)s %(message)s"))
+    logging.basicConfig(level=logging.INFO, handlers=[output])
+    worker = queue.function_worker(capacity=options.capacity, tags=options.tag, name=options.name, grace=options.grace)
+    stop_at_signals(worker)
+    log.info("starting a worker of %r for %s", queue.name, ", ".join(queue._functions.names()))
+    if (running := worker.run()) is not None:  # with an AsyncClient
+        asyncio.run(running)
+    log.info("the worker has stopped")
+
+
+def main() -> int:
+    options = parse_arguments()
+    try:
+        work(options)
+    except (UsageError, witan.Error) as error:
+        print(json.dumps({"error": str(error)}) if options.json else f"witan: {error}", file=sys.stderr)
+        return 2 if isinstance(error, UsageError) else 1
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

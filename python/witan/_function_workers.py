@@ -1,0 +1,110 @@
+"""Functions: the functions of a queue by name, and the handler that calls them."""
+
+import asyncio
+import concurrent.futures
+import contextvars
+import functools
+import inspect
+import pathlib
+import sys
+import threading
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+from witan import errors
+from witan._function_calls import LONGEST_NAME, decode_call, encode_result
+from witan._handlers import result_of
+from witan._modes import Async, Blocking
+from witan.attempts import Task
+
+Function = Callable[..., Any]
+_current: contextvars.ContextVar[Task[Any]] = contextvars.ContextVar("witan.task")
+
+
+def current_task() -> Task[Any]:
+    if (task := _current.get(None)) is None:
+        raise errors.NotFoundError("no worker has called this function, so there is no current task")
+    return task
+
+
+class Functions:
+    def __init__(self) -> None:
+        self._by_name: dict[str, Function] = {}
+
+    def add(self, function: Function, name: str) -> str:
+        """Returns the name."""
+        name = name or _default_name(function)
+        if not name.isprintable() or len(name.encode()) > LONGEST_NAME:
+            raise errors.InvalidError(f"{name!r} must be printable and at most {LONGEST_NAME} bytes; use name=")
+        known = self._by_name.get(name, function)
+        if known is not function and not _is_imported_again(known, function):
+            raise errors.ExistsError(f"the queue has another function with the name {name}; use name=")
+        self._by_name[name] = function
+        return name
+
+    def names(self) -> list[str]:
+        if not self._by_name:
+            raise errors.InvalidError("the queue has no functions; import the modules that use its @task first")
+        return sorted(self._by_name)
+
+    def handler(self, mode: Blocking | Async) -> Callable[[Task[Any]], Awaitable[str | None]]:
+        """The result is no `async def`, because a worker of a Client refuses those."""
+
+        def call_function(task: Task[Any]) -> Awaitable[str | None]:
+            return self._call(mode, task)
+
+        call_function.__qualname__ = "of a function task"  # for the log
+        return call_function
+
+    async def _call(self, mode: Blocking | Async, task: Task[Any]) -> str | None:
+        name, args, kwargs = decode_call(task.data)
+        if (function := self._by_name.get(name)) is None:
+            raise errors.NotFoundError(f"this worker has no function {name!r}; give such tasks the tag fn:NAME")
+        call = functools.partial(function, *args, **kwargs)
+        token = _current.set(task)
+        try:
+            blocks_loop = isinstance(mode, Async) and not inspect.iscoroutinefunction(function)
+            return encode_result(await result_of(await _on_thread(task, call) if blocks_loop else call()))
+        except Exception as error:
+            error.add_note(f"in attempt {task.attempt} of the task {task.id!r}, function {name}")
+            raise
+        finally:
+            _current.reset(token)
+
+
+async def _on_thread(task: Task[Any], call: Callable[[], Any]) -> Any:
+    """The pool of the loop may have fewer threads than the worker's capacity, and would delay the exit."""
+    outcome: concurrent.futures.Future[Any] = concurrent.futures.Future()
+    outcome.set_running_or_notify_cancel()
+
+    def run() -> None:
+        try:
+            outcome.set_result(call())
+        except StopIteration:  # a future of asyncio refuses this exception, and would never end
+            outcome.set_exception(RuntimeError("the function has raised StopIteration"))
+        except BaseException as error:
+            outcome.set_exception(error)
+
+    threading.Thread(target=contextvars.copy_context().run, args=[run], name="witan-task", daemon=True).start()
+    task._runs_on_thread = True
+    result = await asyncio.wrap_future(outcome)
+    task._runs_on_thread = False
+    return result
+
+
+def _default_name(function: Function) -> str:
+    """A module that runs as the main program gets the name by which a worker imports that module."""
+    if not hasattr(function, "__qualname__"):
+        raise TypeError(f"a {type(function).__name__} has no name of its own; use name=")
+    module = function.__module__
+    if module in ("__main__", "__mp_main__"):
+        main = vars(sys.modules[module])
+        module = main["__spec__"].name if main.get("__spec__") else pathlib.Path(main.get("__file__", module)).stem
+    return f"{module}.{function.__qualname__}"
+
+
+def _is_imported_again(old: Function, new: Function) -> bool:
+    """Lambdas and nested functions have a `<` in their names, and several of them can share a name."""
+    if any("<" in getattr(function, "__qualname__", "<") for function in (old, new)):
+        return False
+    return _default_name(old) == _default_name(new)

@@ -1,0 +1,69 @@
+"""Listeners: the user's functions for a loss or an end."""
+
+import asyncio
+import contextlib
+import contextvars
+import threading
+from collections.abc import Callable
+
+from witan._handlers import Handler, check_handler, result_of, run_handler
+from witan._modes import Async, Blocking, complete
+
+_running: set[asyncio.Task[None]] = set()  # a loop keeps only weak references to its tasks
+
+
+class Listener:
+    """Runs each call on a new thread, or as a task of the loop that has made this object. Any thread may call it."""
+
+    def __init__(self, mode: Blocking | Async, function: Callable[..., object]) -> None:
+        check_handler(mode, function)
+        self._handler = Handler(function, lambda *arguments: result_of(function(*arguments)))
+        self._loop = asyncio.get_running_loop() if isinstance(mode, Async) else None
+        self._context = contextvars.copy_context()
+
+    def __call__(self, *arguments: object) -> None:
+        with contextlib.suppress(RuntimeError):  # the loop or the interpreter has ended
+            if self._loop is None:
+                threading.Thread(target=self._run, args=arguments, name="witan-listener", daemon=True).start()
+            else:
+                self._loop.call_soon_threadsafe(self._start_task, *arguments)
+
+    def _run(self, *arguments: object) -> None:
+        complete(run_handler(self._handler, arguments))
+
+    def _start_task(self, *arguments: object) -> None:
+        task = asyncio.create_task(run_handler(self._handler, arguments), context=self._context.copy())
+        _running.add(task)
+        task.add_done_callback(_running.discard)
+
+
+class Once:
+    """An event that happens at most once. Each listener is called once, also if it comes after the event."""
+
+    def __init__(self) -> None:
+        self._chances = [None]  # pop() is atomic, so only one thread finds the item
+        self._arguments: tuple[object, ...] | None = None
+        self._listeners: list[Listener] = []
+
+    @property
+    def has_happened(self) -> bool:
+        return not self._chances
+
+    def listen(self, listener: Listener) -> None:
+        self._listeners.append(listener)
+        self._notify()
+
+    def happen(self, *arguments: object) -> bool:
+        """Returns whether this is the first time."""
+        try:
+            self._chances.pop()
+        except IndexError:
+            return False
+        self._arguments = arguments
+        self._notify()
+        return True
+
+    def _notify(self) -> None:
+        with contextlib.suppress(IndexError):
+            while self._arguments is not None:
+                self._listeners.pop(0)(*self._arguments)
