@@ -1,5 +1,7 @@
 // Locks, semaphores, barriers, elections, counters and groups.
+#include <chrono>
 #include <cstddef>
+#include <optional>
 #include <string>
 #include "python/native/binding.h"
 #include "witan/barrier.h"
@@ -11,6 +13,15 @@
 #include "witan/shared_mutex.h"
 
 namespace witan::python {
+
+namespace {
+
+std::optional<Error> final_error(const Group& group) {
+  const Result<GroupView> view = group.next({}, std::chrono::seconds(0));
+  return view || view.error().code == Code::Timeout ? std::nullopt : std::optional(view.error());
+}
+
+}  // namespace
 
 void bind_coordination(nb::module_& module) {
   Binding<Mutex>(module, "Mutex").made_from<Session, std::string>().later("lock", &Mutex::lock);
@@ -46,6 +57,7 @@ void bind_coordination(nb::module_& module) {
       .made_from<Client, std::string, Membership>()
       .made_from<Client, std::string>("observe")
       .later("on_next", &Group::on_next)
+      .now("final_error", final_error)
       .now("view", &Group::view)
       .now("age", &Group::age)
       .now("update", &Group::update)

@@ -59,7 +59,7 @@ def test_close_and_release_can_wait(client, session, own):
 def test_a_block_ends_with_a_warning_while_the_server_hangs(client, session, witan_server, caplog):
     with session.lock("/l"):
         witan_server.pause()
-    assert "no server has confirmed the release" in caplog.text
+    assert "no server has confirmed all releases" in caplog.text
     witan_server.resume()
     assert client.session().lock("/l", 60)
 
@@ -133,6 +133,23 @@ def test_a_runner_starts_in_an_outage_and_reports_its_end_at_once(client, witan_
         ended = ends.get(timeout=60)
         logged = eventually(lambda: "the worker of '/q' has ended" in caplog.text)
     assert logged and "index 7" in str(ended) and "keeps trying" in caplog.text
+
+
+def test_a_runner_keeps_the_interruption_of_its_block_and_outlasts_a_second_entry(client):
+    tasks, ends = client.queue("/q"), queue.Queue()
+    with pytest.raises(SystemExit), tasks.worker(rule=lambda task, workers: 7)(print) as worker:
+        with pytest.raises(witan.RefusedError):
+            worker.__enter__()
+        worker.on_end(ends.put), tasks.submit()
+        assert "index 7" in str(ends.get(timeout=60))
+        raise SystemExit
+
+
+def test_a_close_that_is_never_awaited_ends_the_session(client, own):
+    session = own.session(600)
+    asyncio.run(own.put("/k", "", session=session))
+    _kept = session.close()
+    eventually(lambda: client.get("/k") is None)
 
 
 def test_a_timeout_tells_a_held_lock_from_a_missing_server(client, session, witan_server):

@@ -104,3 +104,18 @@ def test_blocks_that_end_in_a_child_release_nothing(script):
             assert os.wait()[1] == 0 and client.get(lock.key) and client.queue('/q').list().workers
     """)
     ends_quietly(process)
+
+
+@pytest.mark.parametrize("method", ["fork", "forkserver"])
+def test_a_child_that_connects_before_multiprocessing_has_set_it_up_ends_its_sessions(script, client, method):
+    process = script(f"""
+    config = session.config('/c', int, fallback='0', follow_in_children=True)
+    os.register_at_fork(after_in_child=lambda: time.sleep(0.3))
+    def work():
+        global lock
+        lock = client.session(600).lock('/l', 30)
+    if __name__ == '__main__':
+        multiprocessing.get_context({method!r}).Process(target=work).start()
+    """)
+    ends_quietly(process)
+    assert client.list("/l/") == []

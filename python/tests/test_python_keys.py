@@ -117,6 +117,8 @@ def test_tls_and_users(tmp_path, caplog):
         assert app.put("/app/k", "")
         with pytest.raises(witan.RefusedError):
             app.queue("/other").worker()(print).run()
+        group = app.observe_group("/other")
+        eventually(lambda: group.view and "no longer follows" in caplog.text)
         with witan.Client(callers.cluster.endpoints, user="app", password="wrong").session():
             eventually(lambda: "password" in caplog.text)
 

@@ -60,6 +60,7 @@ class LoopBell(_Switchboard):
         self.runners: weakref.WeakSet[Any] = weakref.WeakSet()  # whose handlers need this loop
 
     def __del__(self) -> None:
+        """The loop was closed, so no handler of its Runners can run any more."""
         for runner in getattr(self, "runners", ()):
             runner.stop()
 

@@ -6,7 +6,7 @@ from typing import Any
 
 from witan import _native, errors
 from witan._handlers import log
-from witan._modes import Async, Blocking, time_until
+from witan._modes import Async, Blocking, complete, time_until
 
 # Covers an election in the cluster. Several nested blocks still end within the grace of a process manager.
 RELEASE_S = 2
@@ -24,6 +24,17 @@ class Ending:
     def __await__(self) -> Generator[Any, None, None]:
         return self.wait().__await__()
 
+    def drop_sessions(self) -> None:
+        """Closes the sessions, because threads of the library may still refer to them.
+
+        A Runner needs its session to store the last results and to hand its replicas over. While one runs, each session
+        therefore ends only with its last reference.
+        """
+        sessions, self.sessions = self.sessions, []
+        if all(complete(Blocking().read(run, 0, peeks=True)) is not None for run in self.runs):
+            for session in sessions:
+                session.close()
+
     async def wait(self) -> None:
         """Only logs a failure, because an exception would replace the outcome of a `with` block."""
         try:
@@ -33,14 +44,11 @@ class Ending:
             self.client, self.sessions = None, []
 
     async def _wait(self, deadline: float) -> None:
-        # A Runner needs its session to store the last results and to hand its replicas over.
         for run in self.runs:
             if await self._mode.read(run, time_until(deadline), peeks=True) is None:
                 log.warning("the %s has ended before its Runner, whose session lasts until its stop", self._name)
                 return
-        # Threads of the library may still refer to a session, so the last reference would come too late.
-        while self.sessions:
-            self.sessions.pop().close()
+        self.drop_sessions()
         news = await self._mode.read(self.client.await_releases(time_until(deadline)))
         if news and isinstance(news[0], errors.TimeoutError):
             log.warning("the %s has ended, but %s", self._name, news[0])

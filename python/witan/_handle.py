@@ -1,4 +1,11 @@
-"""Handle: the base of the objects that wrap an object of the C++ library."""
+"""Handle: the base of the objects that wrap an object of the C++ library.
+
+Handles form a tree below their client. A `with` block ends in four steps, of which close() has the middle two:
+1. _finish() does what needs the living object, such as leaving a group in order.
+2. _ending() collects what step 4 waits for, by _add_to() of all descendants.
+3. _close() drops the native objects, whose destructors start the releases.
+4. The Ending waits for the cluster.
+"""
 
 from __future__ import annotations
 
@@ -62,7 +69,10 @@ class Handle(InMode[Mode]):
         end()
         if wait:
             complete(ending.wait())
-        return ending if isinstance(self._mode, Async) else None
+        if isinstance(self._mode, Blocking):
+            return None
+        ending.drop_sessions()  # the program may keep the result and never await it
+        return ending
 
     def _close(self) -> None:
         self._object = None
@@ -103,15 +113,19 @@ class Handle(InMode[Mode]):
 
     @property
     def _inner(self) -> Any:
-        """The native object. Its first use in a forked child makes a new one, if the class allows that."""
+        """The native object."""
+        self._revive_if_inherited()
+        if (native := self._object) is None:
+            raise self._closed()
+        return native
+
+    def _revive_if_inherited(self) -> None:
+        """At the first use in a forked child, one thread makes a new native object, if the class allows that."""
         if self._remake is not None and self._is_inherited:
             with self._revivals.setdefault(os.getpid(), threading.RLock()):
                 if self._is_inherited and self._object is not None:
                     self._revive(self._remake)
                     self._process = os.getpid()
-        if (native := self._object) is None:
-            raise self._closed()
-        return native
 
     def _revive(self, remake: Callable[[Any], Any]) -> None:
         """Blocks also in the mode Async, because the readers of a view are no coroutines."""
@@ -157,11 +171,11 @@ class Handle(InMode[Mode]):
         """Runs after a `with` block, before close(). `has_failed`: an exception ends the block."""
 
     async def _enter(self, mode: type) -> Self:
+        if not isinstance(self._mode, mode):
+            raise TypeError("use `with` for the objects of a Client, and `async with` for those of an AsyncClient")
+        if self._object is None:
+            raise self._closed()
         try:
-            if not isinstance(self._mode, mode):
-                raise TypeError("use `with` for the objects of a Client, and `async with` for those of an AsyncClient")
-            if self._object is None:
-                raise self._closed()
             await self._begin()
         except BaseException:
             self._close()

@@ -24,7 +24,8 @@ class Listener:
     def __call__(self, *arguments: object) -> None:
         with contextlib.suppress(RuntimeError):  # the loop or the interpreter has ended
             if self._loop is None:
-                threading.Thread(target=self._run, args=arguments, name="witan-listener", daemon=True).start()
+                # No daemon, because a program often exits right after a loss or an end.
+                threading.Thread(target=self._run, args=arguments, name="witan-listener", daemon=False).start()
             else:
                 self._loop.call_soon_threadsafe(self._start_task, *arguments)
 

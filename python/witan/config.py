@@ -36,7 +36,8 @@ class Config(Handle[Mode], Generic[T, Mode]):
         super().__init__(owner, native)
         self._following = following
         self._on_change: Callable[[T, int], object] | None = None
-        self._remake = lambda client: _native.Session.make(client, following.source.ttl)  # for _revive()
+        # Makes only the session, because the rest needs the waits of _revive().
+        self._remake = lambda client: _native.Session.make(client, following.source.ttl)
         _configs.add(self)
 
     @property
@@ -66,8 +67,7 @@ class Config(Handle[Mode], Generic[T, Mode]):
         check_handler(self._mode, function)
         if self._on_change is not None:
             raise errors.ExistsError("the Config has such a function already")
-        if self._is_inherited:
-            self._inner.version()  # follows again
+        self._revive_if_inherited()
         self._serve_changes(function)
         self._on_change = function
         return function
@@ -103,7 +103,8 @@ class Config(Handle[Mode], Generic[T, Mode]):
         if self._object is None:
             return
         if source.follow_in_children:
-            threading.Thread(target=lambda: self.version, name="witan-fork", daemon=True).start()
+            # No daemon, so that a short-lived child ends the session that this thread takes.
+            threading.Thread(target=self._revive_if_inherited, name="witan-fork", daemon=False).start()
         elif self._on_change is not None:
             log.warning(
                 "on_change of %r pauses in this forked child until the Config is used; see follow_in_children",

@@ -126,6 +126,8 @@ class TaskFunction(InMode[Mode], Generic[P, Returned, R, Mode]):
         overlap: Overlap = "allow",
     ) -> None:
         """Creates or replaces a schedule for a call. The cluster keeps it until TaskQueue.unschedule()."""
+        if isinstance(args, str | bytes | Mapping):
+            raise TypeError(f"expected a list of arguments, not {type(args).__name__}")
         task = self._spec_of(args, kwargs or {})
         await result_of(self._queue.schedule(name, task, every=every, cron=cron, time_zone=time_zone, overlap=overlap))
 

@@ -6,6 +6,7 @@ from typing import Any, Generic
 from witan import _native
 from witan._codec import Data, decode, expect
 from witan._handle import Handle, checked
+from witan._handlers import log
 from witan._modes import Mode
 from witan.holdings import Stop
 from witan.streams import Stream
@@ -33,7 +34,9 @@ class GroupView(Generic[Mode]):
 
 
 class Group(Handle[Mode]):
-    """A member that loses its lease joins again by itself."""
+    """A member that loses its lease joins again by itself. A refusal, such as a withdrawn right, is final."""
+
+    _has_warned = False
 
     def views(self) -> Stream[GroupView[Mode], Mode]:
         """Yields the present view and later ones. Views that follow each other quickly may be left out."""
@@ -41,7 +44,10 @@ class Group(Handle[Mode]):
 
     @property
     def view(self) -> GroupView[Mode]:
-        """The last known view; its number is 0 before the first one."""
+        """The last known view; its number is 0 before the first one. Logs a warning after a refusal."""
+        if not self._has_warned and (error := self._inner.final_error()):
+            self._has_warned = True
+            log.warning("a Group no longer follows its members, so make a new one: %s", error)
         return self._view_of(self._inner.view())
 
     @property

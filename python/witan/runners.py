@@ -37,12 +37,13 @@ class Runner(Handle[Mode]):
     """
 
     def __init__(self, owner: Handle[Mode], name: str, start: Callable[[Handlers], Run]) -> None:
-        super().__init__(owner, start)
+        super().__init__(owner, start)  # in place of a native object, so that close() drops the handler
         self._name = name  # for the log
         self._outcome: _native.Channel | None = None
         self._stops = False
         self._is_in_block = False
         self._end = Once()
+        self._watch: Any = None  # of the losses of Run.own_session
         self._guard: asyncio.Task[None] | None = None  # during `async with`
 
     @operation
@@ -55,7 +56,7 @@ class Runner(Handle[Mode]):
             raise
         except BaseException as interruption:
             if not isinstance(interruption, errors.Error):
-                await self._finish_quietly()
+                await self._finish(has_failed=True)
             raise
 
     @operation
@@ -94,13 +95,21 @@ class Runner(Handle[Mode]):
         except asyncio.CancelledError:
             if self._guard is not None:
                 self._guard = None
-                await self._finish_quietly()
+                await self._finish(has_failed=True)
             raise
+
+    async def _enter(self, mode: type) -> Self:
+        if self._object is not None:
+            self._refuse_second_run()  # before the base class, which would close the running Runner
+        return await super()._enter(mode)
+
+    def _refuse_second_run(self) -> None:
+        if self._outcome is not None:
+            raise errors.RefusedError("a Runner runs only once; make a new one")
 
     def _start(self) -> _native.Channel:
         """Returns Run.started."""
-        if self._outcome is not None:
-            raise errors.RefusedError("a Runner runs only once; make a new one")
+        self._refuse_second_run()
         with Handlers(self._mode) as handlers:
             run: Run = self._inner(handlers)
         self._outcome = run.outcome
@@ -121,7 +130,7 @@ class Runner(Handle[Mode]):
         try:
             news = await self._mode.read(started, _QUIET_S)
         except (asyncio.CancelledError, KeyboardInterrupt):
-            await self._finish_quietly()
+            await self._finish(has_failed=True)
             raise
         has_started = bool(news and not isinstance(news[0], errors.Error))
         if not has_started and not await self._has_ended(time_until(deadline)):
@@ -155,6 +164,15 @@ class Runner(Handle[Mode]):
         return news is not None
 
     async def _finish(self, has_failed: bool) -> None:
+        """The Runner's error must not replace an interruption, or another exception of the block."""
+        try:
+            await self._stop_and_wait()
+        except errors.Error as error:
+            if not has_failed:
+                raise
+            log.warning("%s has failed: %s", self._name, error)
+
+    async def _stop_and_wait(self) -> None:
         self._is_in_block = False
         self.stop()
         if self._guard is not None:
@@ -163,10 +181,3 @@ class Runner(Handle[Mode]):
         if not await self._has_ended(_QUIET_S):
             log.warning("waiting for the running handlers; Ctrl-C ends the wait")
             await self._has_ended(None)
-
-    async def _finish_quietly(self) -> None:
-        """An error must not replace the interruption."""
-        try:
-            await self._finish(has_failed=True)
-        except errors.Error as error:
-            log.warning("the stop has failed: %s", error)

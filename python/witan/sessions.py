@@ -34,7 +34,8 @@ def paths_of(*files: File) -> list[bytes]:
 class Session(Handle[Mode]):
     """A lease that is renewed without the GIL. If it is lost, so is all that it holds, and a new lease is taken.
 
-    Nothing else may be stored below the name of a recipe. A timeout of 0 waits only for the answer of a server.
+    Nothing else may be stored below the name of a recipe. A timeout of 0 waits only for the answer of a server. While
+    a full quota keeps the session from getting a lease, its calls wait, and a warning is logged.
     """
 
     def __init__(self, client: Handle[Mode], ttl: Duration, raise_on_loss: bool) -> None:

@@ -18,7 +18,8 @@ _ACCEPT_S = 30
 class Stream(Handle[Mode], Generic[T, Mode]):
     """Events for one reader, by `for`, `async for` or next(). A loop ends with close(). An error closes the stream.
 
-    `with` waits up to 30 s until a server has accepted the subscription, so that all later changes are part of it.
+    `with` waits up to 30 s until a server has answered the subscription, so that all later changes are part of it.
+    The first read raises a refusal.
     """
 
     _may_hold = False

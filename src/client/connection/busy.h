@@ -15,6 +15,8 @@ inline constexpr std::string_view kBusySuffix = ", and the wait has ended";
 // `was_seen`: the last answer of a server has shown the obstacle. That answer counts only while the servers work.
 inline Error wait_ended(const Session& session, const std::string& obstacle, bool was_seen) {
   const auto& cause = session.last_error();
+  if (cause && cause->code == Code::Exhausted)
+    return {Code::Timeout, "the session got no lease in time: " + cause->message};
   if (was_seen && !cause && session.api().channel().connected()) {
     return {Code::Timeout, obstacle + std::string(kBusySuffix)};
   }

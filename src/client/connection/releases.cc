@@ -7,6 +7,7 @@ namespace witan::client {
 
 Releases::UnderWay Releases::begin() {
   under_way_.insert(++last_);
+  // The deleter of a null pointer also runs, with the last copy.
   return {nullptr, [this, number = last_, alive = guard_.watch()](void*) {
             if (alive.expired()) return;
             under_way_.erase(number);
@@ -24,8 +25,8 @@ void Releases::await(Duration timeout, Function<void(Result<>)> done) {
     auto report = std::move(waiter->done);
     waiters_.erase(waiter);
     report(fail(Code::Timeout,
-                "no server has confirmed the release in time; the attempts continue, and the end of "
-                "the lease releases everything"));
+                "no server has confirmed all releases of this client in time; the attempts continue until "
+                "their leases end"));
   });
   notify();
 }
