@@ -16,7 +16,7 @@ namespace {
 class Notices {
  public:
   // Gets the number that Python has given to an object, or a trouble of the client.
-  using Post = std::function<void(int64_t number, std::optional<Error> trouble)>;
+  using Post = std::function<void(int64_t number, const std::optional<Error>& trouble)>;
   using StopWatch = std::unique_ptr<std::stop_callback<std::function<void()>>>;
 
   Notices(const Client& client, const Post& post)
