@@ -5,6 +5,7 @@ If WITAN_TEST_SUBJECT is set to anything but witan, Debian's ZooKeeper is the se
 
 import dataclasses
 import pathlib
+import socket
 import tempfile
 import time
 
@@ -120,11 +121,17 @@ class RealZooKeeper(harness.Server):
     def wait_ready(self, timeout_s=harness.READY_TIMEOUT_S):
         """Waits until the server answers with its mode, because ZooKeeper logs no line when it is ready."""
         deadline = time.monotonic() + timeout_s
-        while mode(self) is None:
+        while mode(self) is None or not self._has_secure_port():
             if not self.running() or time.monotonic() > deadline:
                 raise RuntimeError(f"ZooKeeper {self.name} is not ready:\n{self.log_tail()}")
             time.sleep(0.02)
         return self
+
+    def _has_secure_port(self):
+        """ZooKeeper answers on its plain port before it opens the port for TLS."""
+        ports = [line.partition("=")[2] for line in self.options.properties if line.startswith("secureClientPort=")]
+        with socket.socket() as probe:
+            return not any(ports) or probe.connect_ex(("127.0.0.1", int(ports[-1]))) == 0
 
     def dispose(self):
         super().dispose()
