@@ -6,6 +6,7 @@ A driver (helix/HelixLoad.java, placement_load.cc) reads one command a line, and
   start            lets the controller place the partitions
   lose NUMBER      ends the session of a participant at the server
   join             adds a participant with the next number
+  weigh NUMBERS    sets the capacity of each participant in two dimensions, and then the two weights of each partition
   finish           ends the cluster
   events           answers [[time, participant, partition, rank], ...]: the transitions since the last such answer
 

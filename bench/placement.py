@@ -3,6 +3,7 @@
 
   helix    CrushEd, WAGED and AutoRebalanceStrategy, each with single and with batched messages
   witan    the same rounds on one member of witan
+  weights  rounds with skewed weights, for WAGED and for Witan
   planner  100,000 partitions on 1,000 participants, and a tenth of both
 
 A round places the partitions, ends the session of one participant, and adds a new participant. The section "Placement"
@@ -10,6 +11,7 @@ of docs/reference/benchmarks.md describes the method. The first run fetches Heli
 """
 
 import argparse
+import contextlib
 import dataclasses
 import json
 import pathlib
@@ -17,9 +19,11 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterator
 from typing import Any
 
 import _placement
+import _placement_weights
 import _servers
 from _placement import Figures, Shape
 
@@ -30,7 +34,7 @@ SOURCES = pathlib.Path(__file__).resolve().parent / "helix"
 BUILD = SOURCES.parent.parent / "build" / "helix"
 COPY_JARS = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies"
 JAVA_OPTIONS = ("-Xms2g", "-Xmx2g", "-XX:+UseParallelGC", f"-Dlog4j.configurationFile={SOURCES / 'log4j2.properties'}")
-PARTS = ("helix", "witan", "planner")
+PARTS = ("helix", "witan", "weights", "planner")
 WITAN = "Witan"
 VARIANTS = [strategy + mode for strategy in ("CrushEd", "WAGED", "Auto") for mode in ("", " batched")]
 REPLICAS = 3
@@ -52,6 +56,14 @@ ROWS = {
     ("join", "primary_moves"): "join: primaries changed",
     ("join", "promotions"): "join: promotions to primary",
 }
+WAGED_VARIANTS = ["WAGED", "WAGED default"]
+WEIGHT_ROWS = {
+    **{(phase, "utilisation"): f"{phase}: highest utilisation" for phase in _placement_weights.PHASES},
+    **{(phase, figure): f"{phase}: {name}"
+       for figure, name in (("replica_moves", "replicas placed"), ("primary_moves", "primaries changed"))
+       for phase in (*_placement_weights.PHASES[1:], "all")},
+}
+WEIGHTED_MOVES, WEIGHTED_GROWTH = 1.1, 20
 SHARE_OF_TIME = 0.2
 PLANNER_S, PLANNER_MIB, PLANNER_GROWTH = 2, 256, 15
 
@@ -133,18 +145,30 @@ def rounds_of(load: _placement.Driver, variants: list[str], shape: Shape, count:
     return found
 
 
-def helix_rounds(shape: Shape, count: int, folder: pathlib.Path) -> dict[str, list[Phases]]:
+@contextlib.contextmanager
+def helix_driver(shape: Shape, folder: pathlib.Path) -> Iterator[_placement.Driver]:
     java = (zookeeper_server.JAVA, *JAVA_OPTIONS, "-cp", helix_class_path(), "HelixLoad")
     settings = zookeeper_server.Options(heap_mb=1024, durable=True)
     with zookeeper_server.Cluster("zookeeper", 1, tempfile.mkdtemp(dir=folder), settings) as cluster, \
             _placement.driver((*java, cluster.hosts), shape, folder / "helix.log") as load:
-        return rounds_of(load, VARIANTS, shape, count)
+        yield load
 
 
-def witan_rounds(shape: Shape, count: int, folder: pathlib.Path) -> dict[str, list[Phases]]:
+@contextlib.contextmanager
+def witan_driver(shape: Shape, folder: pathlib.Path) -> Iterator[_placement.Driver]:
     with harness.Cluster("witan", 1, tempfile.mkdtemp(dir=folder)) as cluster, \
             _placement.driver((program("placement_load"), cluster[0].endpoint), shape, folder / "witan.log") as load:
-        return rounds_of(load, [WITAN], shape, count)
+        yield load
+
+
+def weighted_rounds(shape: Shape, count: int, folder: pathlib.Path) -> dict[str, list[Phases]]:
+    found = {}
+    for driver, variants in ((helix_driver, WAGED_VARIANTS), (witan_driver, [WITAN])):
+        with driver(shape, folder) as load:
+            for variant in variants:
+                _servers.progress(f"{variant}, with weights")
+                found[variant] = [_placement_weights.one_round(load, shape, variant, each) for each in range(count)]
+    return found
 
 
 def medians(rounds: list[Phases]) -> Phases:
@@ -168,12 +192,28 @@ def goal_against_helix(found: dict[str, Phases], phase: str, figure: str) -> Goa
     return Goal(name, ours[figure], rivals[best][figure], best)
 
 
+def weight_goals(found: dict[str, Phases]) -> list[Goal]:
+    """Compares with the better variant of WAGED for each figure."""
+    goals = []
+    for (phase, figure), name in WEIGHT_ROWS.items():
+        if figure == "utilisation" or phase == "all":
+            theirs, best = min((found[variant][phase][figure], variant) for variant in WAGED_VARIANTS)
+            limit = {"utilisation": theirs, "replica_moves": theirs * WEIGHTED_MOVES, "primary_moves": theirs - 1}
+            goals.append(Goal(f"weights, {name}", found[WITAN][phase][figure], limit[figure], best))
+    return goals
+
+
+def growth_goal(cases: list[dict[str, Any]], limit: float) -> Goal:
+    growth, name = max((case["seconds"] / case["tenth_seconds"], case["name"]) for case in cases)
+    return Goal(f"planner: times a tenth ({name})", growth, limit)
+
+
 def planner_goals(planner: dict[str, Any]) -> list[Goal]:
-    slowest = max(planner["cases"], key=lambda case: case["seconds"])
-    steepest = max(planner["cases"], key=lambda case: case["seconds"] / case["tenth_seconds"])
+    weighted = [case for case in planner["cases"] if case["name"].startswith("weights:")]
+    plain = [case for case in planner["cases"] if case not in weighted]
+    slowest = max(plain, key=lambda case: case["seconds"])
     return [Goal(f"planner: seconds ({slowest['name']})", slowest["seconds"], PLANNER_S),
-            Goal(f"planner: times a tenth ({steepest['name']})", steepest["seconds"] / steepest["tenth_seconds"],
-                 PLANNER_GROWTH),
+            growth_goal(plain, PLANNER_GROWTH), growth_goal(weighted, WEIGHTED_GROWTH),
             Goal("planner: MiB at the peak", planner["peak_mib"], PLANNER_MIB)]
 
 
@@ -181,13 +221,16 @@ def number(value: float) -> str:
     return f"{value:,.0f}" if value == int(value) else f"{value:,.3f}"
 
 
-def show(found: dict[str, Phases], planner: dict[str, Any] | None, goals: list[Goal]) -> None:
+def show_table(found: dict[str, Phases], rows: dict[tuple[str, str], str]) -> None:
     if found:
         table = [["", *found]] + [[name, *(number(each[phase][figure]) if phase in each else "-"
-                                           for each in found.values())] for (phase, figure), name in ROWS.items()]
+                                           for each in found.values())] for (phase, figure), name in rows.items()]
         print()
         for name, *cells in table:
             print(f"{name:32}" + "".join(cell.rjust(len(head) + 3) for head, cell in zip(found, cells, strict=True)))
+
+
+def show(planner: dict[str, Any] | None, goals: list[Goal]) -> None:
     if planner:
         print(f"\n{'planner':60}{'seconds':>10}{'a tenth':>10}")
         for case in planner["cases"]:
@@ -206,9 +249,11 @@ def main() -> None:
     rounds: dict[str, list[Phases]] = {}
     with tempfile.TemporaryDirectory(prefix="witan-bench-", dir="/var/tmp") as folder:
         try:
-            for part, measure in (("helix", helix_rounds), ("witan", witan_rounds)):
+            for part, driver, variants in (("helix", helix_driver, VARIANTS), ("witan", witan_driver, [WITAN])):
                 if part in options.parts:
-                    rounds |= measure(shape, options.rounds, pathlib.Path(folder))
+                    with driver(shape, pathlib.Path(folder)) as load:
+                        rounds |= rounds_of(load, variants, shape, options.rounds)
+            weighed = weighted_rounds(shape, options.rounds, pathlib.Path(folder)) if "weights" in options.parts else {}
             _servers.progress("planner")
             planner = json.loads(output_of(program("planner_load"))) if "planner" in options.parts else None
         except (RuntimeError, OSError, subprocess.TimeoutExpired) as problem:
@@ -217,15 +262,20 @@ def main() -> None:
             _servers.progress("")
     found = {variant: medians(each) for variant, each in rounds.items()}
     goals = [goal_against_helix(found, *row) for row in ROWS] if {"helix", "witan"} <= set(options.parts) else []
+    weights = {variant: medians(each) for variant, each in weighed.items()}
+    goals += weight_goals(weights) if weights else []
     goals += planner_goals(planner) if planner else []
     if options.json:
         print(json.dumps({"machine": _servers.machine(), "shape": dataclasses.asdict(shape), "results": found,
+                          "weights": weights, "weight_rounds": weighed,
                           "planner": planner, "goals": [dataclasses.asdict(goal) for goal in goals], "rounds": rounds},
                          indent=1))
         return
     print(f"{_servers.machine()}; {shape.partitions:,} partitions, {REPLICAS} replicas, {shape.participants}"
           f" participants; medians of {options.rounds} round(s)")
-    show(found, planner, goals)
+    show_table(found, ROWS)
+    show_table(weights, WEIGHT_ROWS)
+    show(planner, goals)
 
 
 if __name__ == "__main__":

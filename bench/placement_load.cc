@@ -11,6 +11,7 @@
 #include <iostream>
 #include <mutex>
 #include <optional>
+#include <sstream>
 #include <stop_token>
 #include <string>
 #include <thread>
@@ -28,6 +29,7 @@
 #include "foundation/base/check.h"
 #include "witan/participant.h"
 #include "witan/placement.h"
+#include "witan/placement_weights.h"
 
 namespace witan {
 namespace {
@@ -85,6 +87,16 @@ class Round {
     while (placement_.status()->participants.size() < participants) {
       std::this_thread::sleep_for(std::chrono::milliseconds(10));
     }
+  }
+
+  void weigh(const std::string& numbers) {
+    std::istringstream in(numbers);
+    WeightChange change{.dimensions = {{{"cpu"}, {"disk"}}}};
+    for (Dimension& each : *change.dimensions) in >> each.capacity;
+    for (int64_t cpu = 0, disk = 0; in >> cpu >> disk;) {
+      change.weights.emplace(change.weights.size(), DimensionAmounts{{"cpu", cpu}, {"disk", disk}});
+    }
+    require(PlacementWeights(placement_).apply(change));
   }
 
   void start() {
@@ -149,6 +161,8 @@ void answer_commands(const std::string& endpoint, const PlacementSpec& spec, siz
       round->start();
     } else if (round && line.starts_with("lose ")) {
       round->lose(std::stoul(line.substr(line.find(' '))));
+    } else if (round && line.starts_with("weigh ")) {
+      round->weigh(line.substr(line.find(' ')));
     } else if (round && line == "join") {
       round->join();
     } else {

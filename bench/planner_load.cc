@@ -2,7 +2,7 @@
 //
 //   planner_load [WORD]
 //
-// Plans each case with 100,000 partitions on 1,000 hosts, and with a tenth of both. Only the small failover has
+// Plans each case with 100,000 partitions on 1,000 hosts, and with a tenth of both. Some cases name
 // other sizes. A time is the least processor time of a few runs. With WORD, only the cases whose names
 // contain WORD run.
 #include <algorithm>
@@ -20,6 +20,7 @@
 #include <sys/resource.h>
 
 #include "foundation/base/check.h"
+#include "foundation/base/rng.h"
 #include "recipes/placement/layout.h"
 #include "recipes/placement/planner/planner.h"
 
@@ -102,8 +103,52 @@ void leave_a_ring(PlanInput& input) {
   input.hosts[0].gone = true;
 }
 
-std::vector<Case> all_cases() {
+// One partition in a hundred has more than 50 times the lowest weight.
+Amounts skewed_weights(Rng& rng) {
+  return {10'000'000 / rng.between(100, 10'000), 10'000'000 / rng.between(100, 10'000)};
+}
+
+void add_weights(PlanInput& input, int64_t fill_percent) {
+  Rng rng(1);
+  Amounts total{};
+  input.dimensions = {{"cpu"}, {"disk"}};
+  input.tolerance_percent = 5;
+  for (PartitionId partition = 0; partition < input.present.partitions(); ++partition) {
+    add_amounts(total, input.weights.emplace_back(partition, skewed_weights(rng)).amounts);
+  }
+  const int64_t capacity =
+      total[0] * static_cast<int64_t>(input.replicas) * 100 / fill_percent / std::ssize(input.hosts);
+  for (Host& host : input.hosts) host.capacities = {capacity, capacity};
+}
+
+void double_weights_of_some_hosts(PlanInput& input) {
+  settle_on(input, input.hosts.size());
+  for (RowWeights& row : input.weights) {
+    if (input.present.row(row.partition).front() % 10 == 0) row.amounts[0] *= 2;
+  }
+}
+
+std::vector<Case> weighted_cases() {
   std::vector<Case> cases;
+  const auto add = [&](std::string_view name, void (*change)(PlanInput&), int64_t fill_percent) {
+    const auto prepare = [=](PlanInput& input) {
+      add_weights(input, fill_percent);
+      change(input);
+    };
+    cases.push_back({.name = fmt::format("weights: {}, 3 zones", name), .zones = 3, .prepare = prepare});
+    cases.push_back(
+        {.name = fmt::format("weights: {}, always 100 hosts", name), .prepare = prepare, .full = {100'000, 100}});
+  };
+  add("from nothing", from_nothing, 60);
+  add("one host joins", join, 60);
+  add("one host leaves", leave, 60);
+  add("a tenth gets heavier", double_weights_of_some_hosts, 60);
+  add("too heavy", from_nothing, 120);
+  return cases;
+}
+
+std::vector<Case> all_cases() {
+  std::vector<Case> cases = weighted_cases();
   for (const size_t zones : {0, 3, 10}) {
     const auto add = [&](std::string_view name, void (*prepare)(PlanInput&)) {
       cases.push_back({.name = fmt::format("{}, {} zones", name, zones), .zones = zones, .prepare = prepare});

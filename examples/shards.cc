@@ -5,6 +5,10 @@
 //      A holder that does not confirm the write is removed before the acknowledgement.
 //   2. A replica that comes online catches up: the primary sends a copy, and then admits the replica as a holder.
 //   3. Only a holder is promoted, so each primary has all acknowledged writes. Without a holder, the partition waits.
+//   4. The holders report the versions of their data, and the newest one is promoted. So a disk that was put back from
+//   an
+//      older copy takes no count back, and a directory may return under another id.
+#include <witan/data_versions.h>
 #include <witan/participant.h>
 #include <witan/router.h>
 
@@ -18,6 +22,7 @@
 #include <sstream>
 #include <string>
 #include <thread>
+#include <tuple>
 
 #include "counter_file.h"
 #include "stop_on_signals.h"
@@ -90,13 +95,20 @@ class Replica {
     if (transition.to() == "offline") {
       go_offline(transition.reason());
     } else if (transition.from() == "primary") {
-      demote();
+      demote(transition.reason());
     } else {
       go_online(transition);
       catch_up(transition);
       if (transition.origin() == witan::DataOrigin::Own) return check_not_dropped();
     }
     return {};
+  }
+
+  // Sequence 0 means no data: the token of a dropped replica only rejects former primaries.
+  witan::DataVersion version() {
+    const std::lock_guard lock(mutex_);
+    const Version stored = file_.all().version;
+    return stored.sequence == 0 ? witan::DataVersion() : witan::DataVersion{stored.token, stored.sequence};
   }
 
   // At the primary: adds 1 to a counter, and returns the count.
@@ -215,9 +227,20 @@ class Replica {
   }
 
   // The replica stays a holder, and gets the writes of the next primary.
-  void demote() {
+  void demote(witan::TransitionReason reason) {
     const std::lock_guard lock(mutex_);
+    if (reason == witan::TransitionReason::Assigned && file_.all().version.sequence == 1) share_promotion();
     holders_.reset();
+  }
+
+  // Without a write since the promotion, only this replica has the newest version, and would get the role back until
+  // its successor has copied. Sending the copy now saves that detour, so a failure does no harm.
+  void share_promotion() const {
+    const Result<witan::PartitionData> data = holders_->read();
+    if (!data) return;
+    for (const witan::Holder& to : data->holders) {
+      if (!to.primary && !to.state.empty()) std::ignore = send(to.id, to.storage, "copy", file_.all());
+    }
   }
 
   // Only the reason Dropped permits a deletion. The token stays, so that former primaries are still rejected.
@@ -281,15 +304,24 @@ Result<std::string> dispatch(std::deque<Replica>& replicas, const witan::Request
   return "";
 }
 
+// While participants without versions run, the placement refuses. The last participant of a rolling upgrade succeeds.
+Result<> compare_versions(const witan::Placement& placement) {
+  Result<> enabled = witan::DataVersions(placement).enable();
+  if (enabled || enabled.error().code != Code::Refused) return enabled;
+  std::cerr << "versions are not compared yet: " + enabled.error().message + "\n";
+  return {};
+}
+
 // Creates the placement at the first start. Later starts keep an operator's settings. Waits while no server answers.
 Result<> ensure_placement(const witan::Placement& placement, const std::stop_token& stop) {
   while (!stop.stop_requested()) {
     const auto stored = placement.ensure({.partitions = kPartitions, .replicas = kReplicas},
                                          {.strict = true, .min_holders = kMinHolders});
-    if (stored) return {};
-    const Code code = stored.error().code;
-    if (code != Code::Unavailable && code != Code::Timeout && code != Code::Unknown) return stored.error();
-    std::cerr << "waiting for the cluster: " + stored.error().message + "\n";
+    const Result<> ready = stored ? compare_versions(placement) : stored.error();
+    if (ready) return {};
+    const Code code = ready.error().code;
+    if (code != Code::Unavailable && code != Code::Timeout && code != Code::Unknown) return ready.error();
+    std::cerr << "waiting for the cluster: " + ready.error().message + "\n";
     std::this_thread::sleep_for(1s);
   }
   return {};
@@ -330,7 +362,8 @@ Result<> run_participant(const Options& options) {
   const auto joined = messenger.start(stop);
   if (joined) {
     const auto on_transition = [&](witan::DataTransition& t) { return replicas[t.partition()].change_state(t); };
-    ended = me.run_with_data(stop, on_transition, {.storage = host.storage});
+    const auto read_version = [&](int partition) { return replicas[partition].version(); };
+    ended = witan::with_versions(me, read_version).run_with_data(stop, on_transition, {.storage = host.storage});
   } else if (!stop.stop_requested()) {
     ended = joined.error();
   }

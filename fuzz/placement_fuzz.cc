@@ -14,6 +14,7 @@
 
 #include "foundation/base/check.h"
 #include "recipes/placement/board.h"
+#include "recipes/placement/number_texts.h"
 #include "recipes/placement/routed_call.h"
 #include "recipes/placement/routes.h"
 
@@ -28,6 +29,13 @@ void parse(std::string_view value) {
     CHECK(!record || decode<Record>(encode(*record)) == record);
   };
   (one(decode<Records>(value)), ...);
+}
+
+void parse_number_texts(std::string_view text) {
+  if (const Result<Version> version = parse_version(text)) CHECK(parse_version(version_text(*version)) == version);
+  if (const Result<Dimension> dimension = parse_dimension(text)) CHECK(text.starts_with(dimension->name));
+  for (const auto& [name, amount] : parse_amounts(text).value_or(NamedAmounts())) CHECK(amount >= 0);
+  if (const auto weights = parse_weights_json(text)) CHECK(weights->empty() || weights->begin()->first >= 0);
 }
 
 // A store of keys, with a board and a table that follow the store.
@@ -94,7 +102,9 @@ void run(std::string_view input) {
     input.remove_prefix(std::min(line.size() + 1, input.size()));
     const size_t space = line.find(' ');
     const std::string_view value = space == std::string_view::npos ? "" : line.substr(space + 1);
-    parse<Definition, Profile, Order, Report, IdList, Holders, DrainRecord, ControllerRecord>(value);
+    parse<Definition, Profile, Order, Report, IdList, Holders, DrainRecord, ControllerRecord, Inquiry, WeightRecord>(
+        value);
+    parse_number_texts(value);
     if (const Result<Ticket> ticket = parse_ticket(value)) CHECK(parse_ticket(ticket_text(*ticket)).has_value());
     [[maybe_unused]] const Result<> read = store.write(store.keys.all().append(line.substr(0, space)), value);
     store.control();

@@ -115,6 +115,8 @@ FOUND_WITH_RECIPE_WITHIN = {
     "controller-not-fenced": (200, ["--placement"]),
     "drop-before-add": (200, ["--placement"]),
     "holders-ignored": (200, ["--placement"]),
+    "holders-not-awaited": (1500, ["--placement"]),
+    "newer-holder-overwritten": (1500, ["--placement"]),
     "agent-takes-refusal-for-outage": (50, ["--datacenters"]),
     "proxy-takes-refusal-for-outage": (50, ["--datacenters"]),
     "role-linked-by-name": (50, ["--datacenters"]),

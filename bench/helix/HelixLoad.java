@@ -5,6 +5,7 @@ import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Callable;
@@ -27,6 +28,7 @@ import org.apache.helix.model.IdealState;
 import org.apache.helix.model.InstanceConfig;
 import org.apache.helix.model.LeaderStandbySMD;
 import org.apache.helix.model.Message;
+import org.apache.helix.model.ResourceConfig;
 import org.apache.helix.participant.statemachine.StateModel;
 import org.apache.helix.participant.statemachine.StateModelFactory;
 import org.apache.helix.participant.statemachine.StateModelInfo;
@@ -124,7 +126,7 @@ public final class HelixLoad {
     return state;
   }
 
-  private void prepare(String strategy, boolean batched) throws Exception {
+  private void prepare(String strategy, boolean batched, int evenness) throws Exception {
     cluster = "round" + ++rounds;
     resource = resourceFor(strategy, batched);
     admin.addCluster(cluster);
@@ -140,10 +142,29 @@ public final class HelixLoad {
       config.setDefaultInstanceCapacityMap(Map.of("replicas", 2 * partitions * replicas / count + 1));
       // With the default preference of 1 to 1, the spread after a join is several times as large.
       config.setGlobalRebalancePreference(
-          Map.of(GlobalRebalancePreferenceKey.EVENNESS, 10, GlobalRebalancePreferenceKey.LESS_MOVEMENT, 1));
+          Map.of(GlobalRebalancePreferenceKey.EVENNESS, evenness, GlobalRebalancePreferenceKey.LESS_MOVEMENT, 1));
     }
     controller.getConfigAccessor().setClusterConfig(cluster, config);
     join(count);
+  }
+
+  private void weigh(int[] numbers) throws Exception {
+    ClusterConfig config = controller.getConfigAccessor().getClusterConfig(cluster);
+    Map<String, Integer> capacities = Map.of("cpu", numbers[0], "disk", numbers[1]);
+    Map<String, Integer> defaults = Map.of("cpu", 1, "disk", 1);
+    if (!capacities.equals(config.getDefaultInstanceCapacityMap())) {
+      config.setInstanceCapacityKeys(List.of("cpu", "disk"));
+      config.setDefaultPartitionWeightMap(defaults);
+      config.setDefaultInstanceCapacityMap(capacities);
+      controller.getConfigAccessor().setClusterConfig(cluster, config);
+    }
+    Map<String, Map<String, Integer>> weights = new HashMap<>(Map.of(ResourceConfig.DEFAULT_PARTITION_KEY, defaults));
+    for (int i = 0; i < partitions; i++) {
+      weights.put(RESOURCE + "_" + i, Map.of("cpu", numbers[2 * i + 2], "disk", numbers[2 * i + 3]));
+    }
+    ResourceConfig weighed = new ResourceConfig(RESOURCE);
+    weighed.setPartitionCapacityMap(weights);
+    controller.getConfigAccessor().setResourceConfig(cluster, RESOURCE, weighed);
   }
 
   /** Helix takes many round trips to connect, so the participants connect side by side. */
@@ -173,9 +194,11 @@ public final class HelixLoad {
   private String answer(String[] command) throws Exception {
     long begun = System.nanoTime();
     switch (command[0]) {
-      case "prepare" -> prepare(command[1], List.of(command).contains("batched"));
+      case "prepare" ->
+          prepare(command[1], List.of(command).contains("batched"), List.of(command).contains("default") ? 1 : 10);
       case "start" -> admin.addResource(cluster, RESOURCE, resource);
       case "lose" -> participants.get(Integer.parseInt(command[1])).endSession();
+      case "weigh" -> weigh(Arrays.stream(command).skip(1).mapToInt(Integer::parseInt).toArray());
       case "join" -> join(1);
       case "finish" -> finish();
       case "events" -> {

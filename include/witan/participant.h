@@ -94,7 +94,7 @@ using TransitionHandler = std::function<Result<>(Transition&)>;
 enum class DataOrigin : uint8_t {
   None,          // the transition goes down
   Own,           // this participant is a holder
-  Copy,          // this participant is no holder, so it must copy from an online holder
+  Copy,          // this participant is no holder, or may be behind, so it must copy from an online holder
   NewPartition,  // the partition has never had data. The replica begins epoch 1
   NewEpoch,      // no holder is left. The replica begins a new epoch with the data that it has, if any
 };
@@ -205,6 +205,7 @@ class WITAN_API Participant {
                 WorkOptions options = {}) const;
 
  private:
+  friend class library::ParticipantState;
   std::shared_ptr<library::ParticipantState> state_;
 };
 

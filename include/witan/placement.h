@@ -32,7 +32,8 @@ namespace witan {
 
 namespace library {
 class HolderSetState;
-}
+struct PlacementAccess;
+}  // namespace library
 
 // ---- The definition -----------------------------------------------------------------------------
 
@@ -308,7 +309,8 @@ class WITAN_API Placement {
   // Gives up the holders of one or all partitions of a strict placement that wait (DataStatus::Partition::waiting).
   // Acknowledged writes may be lost: each partition begins a new epoch, on the latest former holder that is present, or
   // else empty. Returns these partitions. Errors: Invalid for an unknown partition; Refused if the placement is not
-  // strict, or if the named partition does not wait.
+  // strict, or if the named partition does not wait. A placement that compares versions (witan/data_versions.h) keeps
+  // its present holders, and also gives up the skipped holders.
   Result<std::vector<int>> accept_data_loss(std::optional<int> partition = {}) const;
 
   // Takes part in the election of the controller, without being a participant, until `stop` is requested. Errors:
@@ -318,6 +320,7 @@ class WITAN_API Placement {
 
  private:
   friend class HolderSet;
+  friend struct library::PlacementAccess;
 
   std::shared_ptr<library::Engine> engine_;
   std::string name_;

@@ -14,7 +14,7 @@ import pytest
 import harness
 import library_package
 import sharded_counters
-from placements import epochs, primaries, replicas
+from placements import epochs, holders
 from sharded_counters import LIMIT_S, PARTITIONS, Load
 
 pytestmark = pytest.mark.long
@@ -95,9 +95,13 @@ def test_counters_wait_for_their_last_holder_and_lose_nothing(program, tmp_path)
         for path in (tmp_path / "last").glob("partition-*"):
             path.write_text(path.read_text() + "99999 1 k0 7")  # the part of a line that a crash leaves
         service.start("last")
+        # The disk of `wiped` might have had newer data, so the operator has to give that disk up.
+        service.placement.until(lambda status: all("last has" in each.get("waiting", "")
+                                                   for each in status["partitions"]))
+        service.placement("set", "--accept-data-loss all")
         status = service.complete()
         client.add_all([*NAMES, "hot"])
-        assert epochs(status) == [1] * PARTITIONS
+        assert epochs(status) == [2] * PARTITIONS
         assert status["spec"]["delay_ms"] == 3_600_000
 
 
@@ -166,22 +170,44 @@ def test_documented_steps_keep_all_counters_through_a_restore(program, tmp_path)
         client.add_all(["early", "late"])
 
 
-def test_restored_holders_lose_no_counter_in_silence(program, tmp_path):
+def test_restored_holders_wait_for_the_newest_data(program, tmp_path):
     with sharded_counters.service(program, "witan", 1, tmp_path, TTL_S) as service:
-        db, client = service.placement, restore_outdated_holders(service)
+        client = restore_outdated_holders(service)
         # All three participants are holders again.
-        service.start("emptied")
-        db.until(lambda status: all_wait(status) and list(replicas(status).values()) == ["error"] * PARTITIONS)
-        service.start("stale")
-        db.until(lambda status: list(primaries(status).values()) == ["stale"] * PARTITIONS)
-        # If a primary moved during a catch-up, `current` would keep its counts in its own file until the next write.
-        db("set", prefer_everywhere("stale,current,emptied"))
-        db("reset")
+        service.start("emptied", "stale")
+        service.placement.until(lambda status: all_wait(status) and
+                                [each["live"] for each in status["participants"]] == [False, True, True])
         service.start("current")
-        service.complete()
-        client.add_all(["early"])
-        (saved,) = (tmp_path / "current").glob("*.saved-*")
-        assert saved.read_text().endswith(" late 2\n") and str(saved) in service.log("current")
+        assert epochs(service.complete()) == [1] * PARTITIONS
+        client.add_all(["early", "late"])
+
+
+def copy_disk(service, name):
+    harness.pause(service.running[name])
+    copy = shutil.copytree(service.directory / name, service.directory / "yesterday")
+    service.running[name].send_signal(signal.SIGCONT)
+    return copy
+
+
+def test_disks_return_under_new_ids_and_one_from_an_older_copy(program, tmp_path):
+    with sharded_counters.service(program, "witan", 1, tmp_path, TTL_S) as service:
+        service.start("a", "b", "c", "d")
+        before = holders(service.complete())
+        client = service.client()
+        client.add_all(NAMES)
+        copy_disk(service, "a").rename(tmp_path / "A")
+        client.add_all(NAMES)
+        service.kill("a", "b", "c", "d")
+        until_absent(service, *"abcd")
+        service.start("A")
+        service.placement.until(all_wait)
+        for name in "bcd":
+            (tmp_path / name).rename(tmp_path / name.upper())
+            service.start(name.upper())
+        status = service.complete()
+        client.add_all(NAMES)
+        assert epochs(status) == [1] * PARTITIONS and not status["problems"]
+        assert holders(status) == [[name.upper() for name in names] for names in before]
 
 
 class Faults:
@@ -193,7 +219,7 @@ class Faults:
         self.new_names = (f"s{number}" for number in itertools.count())
         self.all = [self.join_and_drain, self.outage_during_a_move, self.kill_during_a_move, self.planned_restart,
                     self.lost_disk, self.stale_replica_returns_first, self.kill_everything, self.pause,
-                    self.lost_server]
+                    self.lost_server, self.old_disk]
 
     def some(self, count):
         return self.rng.sample(sorted(self.service.running), count)
@@ -266,6 +292,18 @@ class Faults:
         self.service.start(*names)
         self.outage()
 
+    def old_disk(self):
+        old, *others = self.some(4)
+        copy = copy_disk(self.service, old)
+        time.sleep(TTL_S)
+        self.service.kill(old, *others)
+        self.service.wipe(old)
+        copy.rename(self.service.directory / old)
+        self.service.start(old)
+        until_absent(self.service, *others)
+        time.sleep(1)
+        self.service.start(*others)
+
     def pause(self):
         (name,) = self.some(1)
         harness.pause(self.service.running[name])
@@ -293,6 +331,7 @@ def test_counters_keep_every_acknowledged_write_through_ten_minutes_of_faults(ki
         service.complete()
         # The throttle stretches the moves, so that faults hit them. No freeze protects the data.
         service.placement("set", "--delay 3s --total-throttle 6 --max-absent 100")
+        service.placement("versions", "--compare on --holder-timeout 20s")  # for a disk that is lost in an outage
         # Repeated names show a loss at once. Names that are used once show it at the end, where no failure hides it.
         names = [itertools.cycle(NAMES), map("a{}".format, itertools.count()), map("b{}".format, itertools.count())]
         loads = [Load(service.client(), each, pause_s=0.05) for each in names]

@@ -31,10 +31,16 @@ export function HolderNotices(props: { placement: Placement; name: Bytes; served
   const waiting = placement.strict ? placement.unrecorded.filter((partition) => !served.has(partition)) : [];
   const lacking: number[] = [];
   const restarted: number[] = [];
-  for (const [partition, { epoch, holders }] of placement.data) {
+  const stopped: number[] = [];
+  const skipping: number[] = [];
+  for (const [partition, { epoch, holders, comparesVersions, skipped }] of placement.data) {
     const presences = holders.map((holder) => presenceOf(placement, partition, holder));
     const online = presences.filter((presence) => presence === "online").length;
-    const canStart = holders.length === 0 || online > 0 || presences.includes("not online");
+    const isPresent = (presence: Presence): boolean => presence === "not online";
+    const hasEnough = comparesVersions ? presences.every(isPresent) : presences.some(isPresent);
+    const canStart = holders.length === 0 || online > 0 || hasEnough;
+    if (skipped.some((each) => each.hasNewerData)) stopped.push(partition);
+    else if (skipped.length > 0) skipping.push(partition);
     // Other placements wait only during the delay of an absent holder, and not with a single replica.
     const mayWait =
       placement.strict || (placement.hasPrimaries && placement.replicas > 1 && presences.includes("absent"));
@@ -46,7 +52,7 @@ export function HolderNotices(props: { placement: Placement; name: Bytes; served
     <>
       {waiting.length > 0 && (
         <Notice tone="bad">
-          Waiting for a holder: {named(waiting)}. Start or reset one of the holders below.{" "}
+          Waiting for a holder: {named(waiting)}. Start or reset the holders below.{" "}
           {placement.strict && (
             <>
               If their data is gone for good, this command starts without it, and may lose acknowledged writes:{" "}
@@ -54,6 +60,15 @@ export function HolderNotices(props: { placement: Placement; name: Bytes; served
             </>
           )}
         </Notice>
+      )}
+      {stopped.length > 0 && (
+        <Notice tone="bad">
+          Stopped, because a holder has newer data than the primary: {named(stopped)}. See{" "}
+          <code>witan placement versions {quoted(name)}</code>
+        </Notice>
+      )}
+      {skipping.length > 0 && (
+        <Notice tone="warn">A timeout has skipped holders of {named(skipping)}, so writes may be missing.</Notice>
       )}
       {lacking.length > 0 && <Notice tone="bad">Too few holders are online for writes in {named(lacking)}.</Notice>}
       {restarted.length > 0 && (

@@ -26,6 +26,8 @@ export interface PartitionData {
   epoch: number;
   holders: Holder[];
   former: Holder[];
+  comparesVersions: boolean;
+  skipped: { hasNewerData: boolean }[];
 }
 
 export interface Placement {
@@ -51,6 +53,10 @@ export interface Placement {
 const newestFirst = (a: Key, b: Key): number => b.created - a.created;
 
 const STRICT_FORMAT = 2; // of the definition
+const EXTENDED_FORMAT = 3; // with versions or weights
+
+const isStrict = (spec: Fields): boolean =>
+  spec.format === STRICT_FORMAT || (spec.format === EXTENDED_FORMAT && spec.strict === true);
 
 interface Stored {
   key: Key;
@@ -68,12 +74,14 @@ function dataOf(spec: Fields, holders: Stored[], owners: Stored[]): Map<number, 
   const tracked = new Set(owners.filter(({ record }) => record.tracks_holders === true).map(({ path }) => path[0]));
   const data = new Map<number, PartitionData>();
   for (const { path, record } of holders) {
-    const isCurrent = spec.format === STRICT_FORMAT || tracked.has(path[0]);
+    const isCurrent = isStrict(spec) || tracked.has(path[0]);
     if (!isCurrent || record.format === undefined) continue;
     data.set(Number(path[0]), {
       epoch: asNumber(record.epoch),
       holders: asList(record.holders).map(holderOf),
       former: asList(record.former).map(holderOf),
+      comparesVersions: record.versions !== undefined,
+      skipped: asList(asFields(record.versions).skipped).map((each) => ({ hasNewerData: "newer" in asFields(each) })),
     });
   }
   return data;
@@ -93,7 +101,7 @@ export async function readPlacement(name: Bytes): Promise<Placement | undefined>
         record: recordOf(key.value) ?? {},
       }));
   const definition = keys.find(({ key }) => key === `${name}/view/definition`);
-  const spec = definition && recordOf(definition.value, [1, STRICT_FORMAT]);
+  const spec = definition && recordOf(definition.value, [1, STRICT_FORMAT, EXTENDED_FORMAT]);
   if (!definition || !spec) return undefined;
   const states = asList(spec.states).map((state) => asText(asFields(state).name));
   const bounded = asList(spec.states).filter((state) => asNumber(asFields(state).bound) > 0).length;
@@ -119,6 +127,7 @@ export async function readPlacement(name: Bytes): Promise<Placement | undefined>
     carriedOut.set(path.join("/"), asNumber(record.order));
   }
   for (const { key, path, record } of below("orders")) {
+    if (path[2] === "inquiries") continue;
     if ((carriedOut.get(path.join("/")) ?? 0) >= key.modified) continue;
     const replica = replicasOf(path)?.get(Number(path[2])) ?? { state: states[states.length - 1] ?? "" };
     replicasOf(path)?.set(Number(path[2]), { ...replica, next: asText(record.state) });
@@ -134,7 +143,7 @@ export async function readPlacement(name: Bytes): Promise<Placement | undefined>
     states,
     serving: states.slice(0, Math.min(bounded + 1, states.length - 1)),
     hasPrimaries: bounded > 0,
-    strict: spec.format === STRICT_FORMAT,
+    strict: isStrict(spec),
     minHolders: asNumber(spec.min_holders, 1),
     data,
     unrecorded: owners.map(({ path }) => Number(path[0])).filter((partition) => !data.has(partition)),

@@ -67,6 +67,8 @@ enum class Bug : uint8_t {
   ControllerNotFenced,
   DropBeforeAdd,
   HoldersIgnored,
+  HoldersNotAwaited,
+  NewerHolderOverwritten,
   CheckpointAheadOfCopy,
   AgentTakesRefusalForOutage,
   ProxyTakesRefusalForOutage,

@@ -3,12 +3,16 @@
 #include <algorithm>
 
 #include "foundation/base/check.h"
+#include "recipes/placement/inquiry_writes.h"
 
 namespace witan::placement {
 namespace {
 
 // The pause before a replica that is no holder copies again, so that a copy that always fails makes no busy loop.
 constexpr Duration kRepeatCopyAfter = seconds(1);
+// Many weights arrive in several transactions, and a plan for a part of them would make needless moves.
+constexpr Duration kCalmWeights = seconds(1);
+constexpr Duration kLongestWeightsDelay = seconds(10);  // for weights that change all the time
 
 bool has(const Members& members, const MemberRef& member) { return std::ranges::count(members, member) > 0; }
 
@@ -23,7 +27,7 @@ const ReplicaKeys* find_orphan(const Partition& partition) {
 bool are_holders_due(const Partition& partition, const std::optional<Holders>& holders) {
   if (!holders) return false;
   if (partition.holders_damaged) return true;
-  if (!partition.holders) return *holders != Holders();
+  if (!partition.holders) return holders->epoch != 0 || !holders->current.empty();
   return holders != partition.holders || !partition.tracks_holders;
 }
 
@@ -66,6 +70,8 @@ Result<> Board::apply(const client::Event& change) {
     case Kind::Member:
     case Kind::Drain: return participants_.apply(key, change);
     case Kind::Preference:
+    case Kind::Weights:
+    case Kind::Inquiry:
     case Kind::Owners:
     case Kind::Holders:
     case Kind::Order:
@@ -76,6 +82,7 @@ Result<> Board::apply(const client::Event& change) {
   Entry& entry = entries_[key.partition];
   if (key.kind == Kind::Owners) entry.step = 0;
   if (key.kind == Kind::Preference) plan_due_ = true;
+  if (key.kind == Kind::Weights) weights_changed_ = true;
   touch(key.partition);
   return entry.apply(key, change, definition_.model, participants_);
 }
@@ -98,8 +105,20 @@ void Board::touch_all() {
   for (PartitionId partition = 0; partition < entries_.size(); ++partition) touch(partition);
 }
 
+void Board::review_weights() {
+  if (weights_changed_) {
+    weights_changed_ = false;
+    weights_calm_at_ = now_ + kCalmWeights;
+    weights_overdue_at_ = std::min(weights_overdue_at_, now_ + kLongestWeightsDelay);
+  }
+  if (now_ < std::min(weights_calm_at_, weights_overdue_at_)) return;
+  weights_calm_at_ = weights_overdue_at_ = Instant::never();
+  plan_due_ = true;
+}
+
 std::vector<client::Write> Board::review(Instant now) {
   now_ = now;
+  review_weights();
   while (!pauses_.empty() && pauses_.begin()->first <= now) {
     touch(pauses_.begin()->second);
     pauses_.erase(pauses_.begin());
@@ -115,7 +134,8 @@ std::vector<client::Write> Board::review(Instant now) {
 }
 
 Instant Board::next_due() const {
-  return pauses_.empty() ? participants_.next_due() : std::min(participants_.next_due(), pauses_.begin()->first);
+  const Instant pause = pauses_.empty() ? Instant::never() : pauses_.begin()->first;
+  return std::min({participants_.next_due(), pause, weights_calm_at_, weights_overdue_at_});
 }
 
 bool Board::settle(size_t limit) {
@@ -144,7 +164,38 @@ bool Board::is_idle() const {
 Scene Board::scene_of(const Entry& entry) const {
   TargetState state = plan_due_ || planning_ ? TargetState::Planning : TargetState::Planned;
   if (is_frozen()) state = TargetState::Frozen;
-  return make_scene(entry, target_of(entry), state, participants_, definition_);
+  const bool timed_out = entry.skips_at && now_ >= *entry.skips_at;
+  return make_scene({entry, target_of(entry), participants_, definition_, timed_out}, state);
+}
+
+void Board::follow_heirs(Entry& entry) const {
+  const auto replace = [this](Members& members) {
+    bool replaced = false;
+    for (MemberRef& member : members) {
+      const MemberRef heir = member->heir.empty() ? nullptr : participants_.find(member->heir);
+      if (heir == nullptr || !heir->counted || has(members, heir)) continue;
+      member = heir;
+      replaced = true;
+    }
+    return replaced;
+  };
+  replace(entry.target);
+  const bool has_new_owner = replace(entry.owners);
+  if (has_new_owner) entry.owners_damaged = true;
+}
+
+void Board::time_wait(PartitionId partition, const Comparison& comparison) {
+  Entry& entry = entries_[partition];
+  if (entry.skips_at) pauses_.erase({*entry.skips_at, partition});
+  // A further holder that returns interrupts the wait only for its answer.
+  if (!comparison.may_time_out && comparison.state != Comparison::State::Asking) entry.waits_since.reset();
+  if (comparison.may_time_out && !entry.waits_since) entry.waits_since = now_;
+  const milliseconds timeout = definition_.extensions.holder_timeout;
+  const bool was_over = entry.skips_at && now_ >= *entry.skips_at;
+  entry.skips_at.reset();
+  if (!entry.waits_since || timeout == milliseconds::zero()) return;
+  entry.skips_at = *entry.waits_since + timeout;
+  if (!was_over || now_ < *entry.skips_at) pauses_.emplace(*entry.skips_at, partition);
 }
 
 std::vector<Directive> Board::due_orders(PartitionId partition, const Scene& scene) {
@@ -193,8 +244,13 @@ Members Board::owners_after(const Entry& entry, const Scene& scene) const {
 void Board::examine(PartitionId partition) {
   Entry& entry = entries_[partition];
   if (entry.step != 0) return;
+  follow_heirs(entry);
   const Scene scene = scene_of(entry);
   account(partition, scene, due_orders(partition, scene));
+  time_wait(partition, scene.comparison);
+  client::Write inquiries;
+  add_inquiry_writes(inquiries, keys_, partition, entry, scene.comparison);
+  if (!inquiries.changes.empty()) urgent_.insert(partition);
   if (has_chore(entry)) chores_.insert(partition);
 }
 
@@ -202,6 +258,7 @@ void Board::count_loads(Entry& entry, const Scene& scene) {
   for (const auto& [member, primary, pending] : entry.loads) {
     CHECK(member->replicas > 0, "a replica was not counted");
     --member->replicas;
+    subtract_amounts(member->used, entry.counted_weights);
     if (primary) --member->primaries;
     if (!pending) continue;
     --member->pending;
@@ -209,12 +266,14 @@ void Board::count_loads(Entry& entry, const Scene& scene) {
     relist(*member);
   }
   entry.loads.clear();
+  entry.counted_weights = weights_of(entry.weights, definition_.extensions.dimensions);
   for (size_t i = 0; i < scene.members.size(); ++i) {
     const Candidate& each = scene.situation.candidates[i];
     if (!each.ordered && !each.pending) continue;
     const bool primary = each.heading() == 0 && definition_.model.has_primary();
     Member& member = *entry.loads.emplace_back(scene.members[i], primary, each.pending).member;
     ++member.replicas;
+    add_amounts(member.used, entry.counted_weights);
     if (primary) ++member.primaries;
     if (!each.pending) continue;
     ++member.pending;
@@ -293,6 +352,7 @@ std::optional<Step> Board::step_of(PartitionId partition) {
   step.write.require(keys_.owners(partition), client::Condition::Kind::ModifiedAt, entry.owners_modified);
   step.write.require(keys_.holders(partition), client::Condition::Kind::ModifiedAt, entry.holders_modified);
   add_orders(step.write, partition, scene, wanted);
+  add_inquiry_writes(step.write, keys_, partition, entry, scene.comparison);
   if (step.write.changes.empty()) {
     account(partition, scene, wanted);
     if (!has_chore(entry)) return {};
@@ -377,26 +437,32 @@ bool Board::awaits_plan() const {
 
 PlanJob Board::plan_job() {
   const auto replicas = static_cast<size_t>(definition_.replicas);
+  const std::vector<Dimension>& dimensions = definition_.extensions.dimensions;
   PlanJob job{.input = {.replicas = replicas,
                         .has_primary = definition_.model.has_primary(),
                         .bounds = definition_.model.bounds(),
-                        .tags = definition_.tags}};
+                        .tags = definition_.tags,
+                        .dimensions = dimensions,
+                        .tolerance_percent = definition_.extensions.tolerance_percent}};
   for (const auto& [id, member] : participants_.members()) {
     if (member->profile() == nullptr) continue;
     member->index = static_cast<HostIndex>(job.hosts.size());
     job.hosts.push_back(member);
     job.input.hosts.emplace_back(host_of(id, *member->profile())).gone = !member->counted;
+    job.input.hosts.back().capacities = capacities_of(member->profile()->capacities, dimensions);
   }
   for (PartitionId partition = 0; partition < entries_.size(); ++partition) {
     const Entry& entry = entries_[partition];
     if (entry.preference.empty() || definition_.own_planner) {
       job.rows.push_back(partition);
+      if (!dimensions.empty()) job.input.weights.push_back({partition, weights_of(entry.weights, dimensions)});
       continue;
     }
     // The planner does not see a partition with a preference, whose replicas still take room.
     for (const MemberRef& member : preferred(entry)) {
       uint32_t& capacity = job.input.hosts[member->index].capacity;
       if (capacity != Host::kUnlimited && capacity > 0) --capacity;
+      add_amounts(job.input.hosts[member->index].reserved, weights_of(entry.weights, dimensions));
     }
   }
   // A short row also has the replicas on hosts that are gone, so that a move can name its source.
@@ -421,6 +487,7 @@ PlanJob Board::plan_job() {
 void Board::begin_plan() {
   plan_due_ = false;
   planning_ = true;
+  weights_calm_at_ = weights_overdue_at_ = Instant::never();
 }
 
 void Board::set_plan(const PlanJob& job, const Layout& layout) {

@@ -57,6 +57,9 @@ class Board {
     std::vector<std::pair<MemberRef, Urgency>> wants;  // in Member::waiting
     uint64_t step = 0;                                 // of the undecided step; 0: none
     std::optional<Instant> repeats_at;                 // from then on, replicas that are no holders may copy again
+    std::optional<Instant> waits_since;                // for holders that a timeout may skip
+    std::optional<Instant> skips_at;                   // the end of that timeout
+    Amounts counted_weights{};                         // in Member::used of each of `loads`
     bool holders_due = false;                          // the holders are to be stored
     bool dirty = false;
   };
@@ -92,6 +95,9 @@ class Board {
   }
   // Takes linear time, like set_plan(), but only copies indexes. Requires that settle() has returned true.
   PlanJob plan_job();
+  // For a dry run: plan_job() uses these settings and weights in place of the stored ones.
+  void assume(Extensions extensions) { definition_.extensions = std::move(extensions); }
+  void assume(PartitionId partition, NamedAmounts weights) { entries_[partition].weights = std::move(weights); }
   void begin_plan();
   // Takes the result for the job: a layout, or else the job's present one.
   void set_plan(const PlanJob& job, const Layout& layout);
@@ -104,6 +110,8 @@ class Board {
   const std::vector<Entry>& partitions() const { return entries_; }
   // The participants of a preference that count, up to the number of replicas.
   Members preferred(const Partition& partition) const;
+  // Collects the input of decide().
+  Scene scene_of(const Entry& entry) const;
   // For a destruction in slices. No other function may be called afterwards.
   std::vector<Entry> dismantle() { return std::move(entries_); }
 
@@ -115,8 +123,12 @@ class Board {
   void touch(PartitionId partition);
   void touch_all();
 
-  // Collects the input of decide().
-  Scene scene_of(const Entry& entry) const;
+  // Makes the plan due when a series of changes of weights has ended.
+  void review_weights();
+  // Gives the places of absent owners to their heirs, so that a new id moves no data.
+  void follow_heirs(Entry& entry) const;
+  // Starts or ends the timeout of a partition that waits for holders.
+  void time_wait(PartitionId partition, const Comparison& comparison);
   // Returns the orders of decide(), without the repetitions of copies whose pause has not ended.
   std::vector<Directive> due_orders(PartitionId partition, const Scene& scene);
   // Returns the owners as they should be stored, given the orders in the scene.
@@ -154,11 +166,15 @@ class Board {
   std::set<PartitionId> urgent_;                      // have an immediate order
   std::multiset<Want> heads_;                         // Member::head of all members
   std::set<PartitionId> chores_;                      // their owners or holders are to be stored
-  std::set<std::pair<Instant, PartitionId>> pauses_;  // each Entry::repeats_at after now_
+  std::set<std::pair<Instant, PartitionId>> pauses_;  // each Entry::repeats_at and skips_at after now_
   Instant now_;                                       // of the last review
   size_t pending_ = 0;                                // the sum of Member::pending
   size_t waiting_ = 0;                                // the size of all Member::waiting
   uint64_t last_step_ = 0;
+
+  bool weights_changed_ = false;                   // since the last review
+  Instant weights_calm_at_ = Instant::never();     // a short time after the last change that no plan has seen
+  Instant weights_overdue_at_ = Instant::never();  // a longer time after the first such change
 
   bool planned_ = false;  // Entry::target is valid
   bool plan_due_ = true;

@@ -72,7 +72,8 @@ class Decision {
   // Whether the replica serves, and is not told to stop serving.
   bool serves(size_t i) const { return model_.serves(all_[i].state) && model_.serves(heading(i)); }
   // Only a replica with the data counts for the partition.
-  bool is_up(size_t i) const { return serves(i) && all_[i].holder; }
+  bool is_up(size_t i) const { return serves(i) && has_data(i); }
+  bool has_data(size_t i) const { return all_[i].holder && !all_[i].unconfirmed; }
   size_t count_up() const {
     return count([&](size_t i) { return is_up(i); });
   }
@@ -105,7 +106,7 @@ class Decision {
   // A replica that has to be copied first is not ready, so that the present occupant keeps the state until then.
   bool is_ready(size_t i, StateId state) const {
     const Candidate& each = all_[i];
-    if (each.failed || intents_[i].role) return false;
+    if (each.failed || each.barred || intents_[i].role) return false;
     if (model_.promotes_holders() && !each.holder && !each.founder) return false;
     if (each.heading() == state) return each.standing != Standing::Leaving || has_prospect();
     if (each.standing == Standing::Leaving) return false;
@@ -196,8 +197,8 @@ class Decision {
         [&](size_t i) { return std::pair(is_usable(i), all_[i].state); });
     if (!next) return;
     // A hand-over for evenness can wait, so that the running copies keep their source.
-    const auto copies = [&](size_t i) { return intents_[i].wanted && is_busy(i) && !all_[i].holder; };
-    if (next == primary() && is_usable(*next) && count(copies) > 0) return;
+    const auto copies = [&](size_t i) { return intents_[i].wanted && is_busy(i) && !has_data(i); };
+    if (next == primary() && is_usable(*next) && !all_[*next].barred && count(copies) > 0) return;
     const StateId hop = model_.next(all_[*next].state, model_.resting());
     tell(*next, hop, Urgency::Balance, hop == model_.initial() ? Reason::Stopped : Reason::Assigned);
   }
@@ -206,7 +207,7 @@ class Decision {
   // Elsewhere the first holder was the last primary.
   std::optional<size_t> first_holder() const {
     const auto can_start = [&](size_t i) {
-      return all_[i].holder && is_free(i) && all_[i].standing != Standing::Leaving;
+      return all_[i].holder && !all_[i].barred && is_free(i) && all_[i].standing != Standing::Leaving;
     };
     return best(can_start, [&](size_t i) {
       const bool has_latest = !is_strict() && model_.has_primary() && all_[i].holder == 0U;
@@ -229,10 +230,10 @@ class Decision {
   // Brings up the first replica of a partition in which no holder is up. That replica gets the order for its whole path
   // to the primary, and the other replicas wait, because they copy from the primary.
   void start() {
-    if (!has_standby() || count_up() > 0) return;
+    if (!has_standby() || count([&](size_t i) { return is_up(i) && !all_[i].barred; }) > 0) return;
     const auto is_starting = [&](size_t i) {
       const bool rises = intents_[i].role || (is_busy(i) && heading(i) != model_.initial());
-      return all_[i].founder || (all_[i].holder && !all_[i].failed && rises);
+      return all_[i].founder || (all_[i].holder && !all_[i].failed && !all_[i].barred && rises);
     };
     if (count(is_starting) > 0) return;
     if (situation_.may_begin_epoch && !model_.has_primary()) return;  // add() starts all replicas at once.
@@ -264,6 +265,7 @@ class Decision {
     Urgency urgency = staying < replicas_ ? Urgency::Short : Urgency::Balance;
     if (up == 0) urgency = Urgency::Offline;
     const auto is_due = [&](size_t i) {
+      if (all_[i].held_back) return false;
       // A drained holder would still be up without an outage, and the primary may need the holder for its minimum.
       const bool is_recalled = is_strict() && all_[i].holder && all_[i].standing == Standing::Drained && up < least_;
       return (intents_[i].wanted || is_recalled) && !intents_[i].role && is_free(i) && !model_.serves(all_[i].state);
@@ -295,6 +297,7 @@ class Decision {
 
   // Takes the unwanted replicas one hop down. Their data is deleted only if the partition is complete without them.
   void drop() {
+    if (situation_.comparing) return;
     // While a promotion is open, any serving replica may still be needed in its place.
     const bool roles_filled =
         count([&](size_t i) { return intents_[i].role && (is_busy(i) || intents_[i].role != all_[i].state); }) == 0;
@@ -319,7 +322,7 @@ class Decision {
   void repeat_copies() {
     if (!has_standby() || !has_source()) return;
     for (size_t i = 0; i < all_.size(); ++i) {
-      if (all_[i].holder || !is_free(i) || all_[i].state != model_.resting()) continue;
+      if (has_data(i) || !is_free(i) || all_[i].state != model_.resting()) continue;
       tell(i, model_.initial(), Urgency::Short, Reason::Stopped);
       orders_.back().repeats_copy = true;
     }

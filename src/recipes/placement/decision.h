@@ -32,6 +32,10 @@ struct Candidate {
   std::optional<size_t> holder{};    // the index in Holders::current
   std::optional<size_t> former{};    // the index in Holders::former
   bool founder = false;              // the pending order lets the replica begin the next epoch
+  // In a placement that compares versions:
+  bool unconfirmed = false;  // a holder that does not count before it has copied, or has won a comparison
+  bool barred = false;       // a holder that must not be the primary
+  bool held_back = false;    // must not go up to copy
 
   // The state that the replica has or is entering.
   StateId heading() const { return pending && ordered ? *ordered : state; }
@@ -55,6 +59,7 @@ struct Situation {
   bool planning = false;    // the target is about to change
   std::vector<IdleHolder> idle_holders{};
   bool may_begin_epoch = false;  // no holder is present or awaited
+  bool comparing = false;        // any holder may turn out to have the newest data
 };
 
 // Most urgent first.

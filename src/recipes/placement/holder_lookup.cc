@@ -142,9 +142,11 @@ HopData describe_ascent(const Ascent& ascent, const Holder& self, const HolderVi
   if (const auto former = stored.record ? stored.record->find_former(self, strictness) : std::nullopt) {
     data.held_epoch = stored.record->former[*former].epoch;
   }
+  const bool is_confirmed =
+      !stored.record || !stored.record->versions || stored.record->versions->is_confirmed(ascent.ticket.replica);
   for (const LocatedHolder& each : view.holders) {
     if (matches(each.holder, self, strictness)) {
-      data.origin = Origin::Own;
+      if (is_confirmed) data.origin = Origin::Own;
       data.held_epoch = stored.epoch;
     } else if (!each.state.empty()) {
       data.online.push_back(each);

@@ -126,7 +126,11 @@ Result<Holders> HolderSet::apply(const Change& change, const PartitionRecords& r
       return fail(Code::Exhausted, fmt::format("partition {} has {} holders: remove an absent holder first",
                                                query_.partition, kMaxHolders));
     }
+    if (holders.versions && holders.versions->is_skipped({id, change.storage})) {
+      return fail(Code::Refused, fmt::format("{} was not admitted, because its version has not been compared", id));
+    }
     holders.admit({id, change.storage});
+    if (holders.versions) holders.versions->confirmed[id] = change.admitted->replica.number;
   }
   if (!holders.has_id(change.removed)) return holders;
   if (change.removed == primary_of(records)) return fail(Code::Invalid, "the primary cannot remove itself");

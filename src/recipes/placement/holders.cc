@@ -27,6 +27,31 @@ bool matches(const Holder& entry, const Holder& running, Strictness strictness) 
   return entry.storage == running.storage || (entry.storage.empty() && strictness == Strictness::Automatic);
 }
 
+std::string version_text(const Version& version) { return fmt::format("{}:{}", version.token, version.sequence); }
+
+bool has_same_storage(const Holder& a, const Holder& b) {
+  return a.storage == b.storage && (!a.storage.empty() || a.id == b.id);
+}
+
+bool VersionRecord::is_confirmed(const Incarnation& replica) const {
+  const auto found = confirmed.find(replica.id);
+  return found != confirmed.end() && found->second == replica.number;
+}
+
+bool VersionRecord::is_eligible(const Incarnation& replica) const {
+  return is_confirmed(replica) && std::ranges::count(eligible, replica.id) > 0;
+}
+
+bool VersionRecord::is_skipped(const Holder& running) const {
+  return std::ranges::any_of(skipped,
+                             [&](const SkippedHolder& each) { return has_same_storage(each.holder, running); });
+}
+
+void VersionRecord::unconfirm(const std::string& id) {
+  confirmed.erase(id);
+  std::erase(eligible, id);
+}
+
 std::optional<size_t> Holders::find(const Holder& running, Strictness strictness) const {
   for (size_t i = 0; i < current.size(); ++i) {
     if (matches(current[i], running, strictness)) return i;
@@ -54,6 +79,7 @@ void Holders::admit(const Holder& holder) {
 void Holders::remove(const std::string& id) {
   const auto found = std::ranges::find(current, id, &Holder::id);
   if (found == current.end()) return;
+  if (versions) versions->unconfirm(id);
   former.insert(former.begin(), {*found, epoch});
   current.erase(found);
   if (former.size() > kMaxHolders) former.pop_back();
@@ -65,6 +91,7 @@ void Holders::remove_all() {
 }
 
 void Holders::retire(const std::string& id) {
+  if (versions) versions->unconfirm(id);
   std::erase_if(current, [&](const Holder& each) { return each.id == id; });
 }
 

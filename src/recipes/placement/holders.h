@@ -1,8 +1,10 @@
 // Holders: the record of the participants that have the data of one partition (rules P7 to P10).
 #pragma once
 
+#include <compare>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -42,6 +44,47 @@ struct FormerHolder {
 // matches any storage, so that a program keeps its data when it begins to name its storage.
 bool matches(const Holder& entry, const Holder& running, Strictness strictness);
 
+// As witan::DataVersion.
+struct Version {
+  Revision token = 0;
+  int64_t sequence = 0;
+
+  friend auto operator<=>(const Version&, const Version&) = default;
+};
+// "41:7"
+std::string version_text(const Version& version);
+
+// A holder that the partition has gone on without, although its data may be newer. It gets no replica, so no copy
+// replaces that data.
+struct SkippedHolder {
+  Holder holder;
+  Version base{};                  // from which the partition has gone on
+  std::optional<Version> newer{};  // the holder has reported this version above `base`, so the partition stops
+
+  friend bool operator==(const SkippedHolder&, const SkippedHolder&) = default;
+};
+
+// The results of comparing the versions of a partition's holders (comparison.h).
+struct VersionRecord {
+  // By id: the incarnation in which the holder is known to have all acknowledged writes.
+  std::map<std::string, Revision> confirmed{};
+  std::vector<std::string> eligible{};  // the confirmed holders that may claim the slot; the claim empties the list
+  std::string primary{};                // the id of the last claim
+  Version promoted{};                   // the highest version of the last comparison
+  std::vector<SkippedHolder> skipped{};
+  int64_t timeouts = 0;  // the promotions that have skipped holders
+
+  bool is_confirmed(const Incarnation& replica) const;
+  bool is_eligible(const Incarnation& replica) const;
+  bool is_skipped(const Holder& running) const;
+  void unconfirm(const std::string& id);
+
+  friend bool operator==(const VersionRecord&, const VersionRecord&) = default;
+};
+
+// Whether two participants run on the same storage, under one id or under two.
+bool has_same_storage(const Holder& a, const Holder& b);
+
 struct Holders {
   // Both functions return the index of the running participant's entry.
   std::optional<size_t> find(const Holder& running, Strictness strictness) const;
@@ -60,9 +103,10 @@ struct Holders {
   void retire(const std::string& id);
   void begin_epoch(const Holder& founder);
 
-  Epoch epoch = 0;                     // 0: the partition is new
-  std::vector<Holder> current{};       // with different ids
-  std::vector<FormerHolder> former{};  // the latest first
+  Epoch epoch = 0;                          // 0: the partition is new
+  std::vector<Holder> current{};            // with different ids
+  std::vector<FormerHolder> former{};       // the latest first
+  std::optional<VersionRecord> versions{};  // in a placement that compares versions
 
   friend bool operator==(const Holders&, const Holders&) = default;
 };

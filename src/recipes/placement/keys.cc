@@ -32,9 +32,8 @@ class KeyReader {
     return error == std::errc() && (digits == "0" || digits.front() > '0') && skip(digits);
   }
   bool partition(PartitionId& out) { return number(out) && out < kMaxPartitions; }
-  bool replica(ParsedKey& out) {
-    return id(out.id) && skip("/") && number(out.incarnation) && out.incarnation > 0 && skip("/") &&
-           partition(out.partition) && done();
+  bool incarnation(ParsedKey& out) {
+    return id(out.id) && skip("/") && number(out.incarnation) && out.incarnation > 0 && skip("/");
   }
   bool done() const { return rest_.empty(); }
 
@@ -75,8 +74,13 @@ ParsedKey Keys::parse(std::string_view key) const {
     return valid ? out : ParsedKey{};
   };
   if (!in.skip(name_)) return {};
-  if (in.skip("/view/replicas/")) return as(Report, in.replica(out));
-  if (in.skip("/orders/")) return as(Order, in.replica(out));
+  if (in.skip("/view/replicas/")) return as(Report, in.incarnation(out) && in.partition(out.partition) && in.done());
+  if (in.skip("/orders/")) {
+    if (!in.incarnation(out)) return {};
+    const ParsedKey::Kind kind = in.skip("inquiries/") ? Inquiry : Order;
+    return as(kind, in.partition(out.partition) && in.done());
+  }
+  if (in.skip("/control/weights/")) return as(Weights, in.partition(out.partition) && in.done());
   if (in.skip("/slots/")) {
     return as(Slot, in.partition(out.partition) && in.skip("/") && in.id(out.state) && in.skip("/") &&
                         in.number(out.slot) && in.done());

@@ -29,10 +29,12 @@ struct ParsedKey {
     Live,        // id
     Report,      // id, incarnation, partition
     Order,       // id, incarnation, partition
+    Inquiry,     // id, incarnation, partition
     Slot,        // partition, state, slot
     Owners,      // partition
     Holders,     // partition
     Preference,  // partition
+    Weights,     // partition
     Member,      // id
     Drain,       // id
     Controller,
@@ -71,6 +73,10 @@ class Keys {
   std::string orders(std::string_view id) const { return orders().append(id).append("/"); }
   std::string orders(const Incarnation& of) const;
   std::string order(const Incarnation& of, PartitionId partition) const;
+  std::string inquiries(const Incarnation& of) const { return orders(of) + "inquiries/"; }
+  std::string inquiry(const Incarnation& of, PartitionId partition) const {
+    return inquiries(of) + std::to_string(partition);
+  }
   std::string slots(PartitionId partition) const;
   std::string slot(PartitionId partition, std::string_view state, uint32_t slot) const;
 
@@ -81,6 +87,7 @@ class Keys {
   std::string holders() const { return controls() + "holders/"; }
   std::string holders(PartitionId partition) const;
   std::string preference(PartitionId partition) const;
+  std::string weights(PartitionId partition) const { return controls() + "weights/" + std::to_string(partition); }
   std::string member(std::string_view id) const { return controls().append("members/").append(id); }
   std::string drain(std::string_view id) const { return controls().append("drains/").append(id); }
 

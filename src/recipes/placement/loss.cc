@@ -1,32 +1,85 @@
 #include "recipes/placement/loss.h"
 
+#include <algorithm>
+#include <ranges>
 #include <string>
+#include <vector>
 
 #include "recipes/placement/tracking.h"
 
 namespace witan::placement {
 
+namespace {
+
+// Returns the transaction that stores `next`, unless the definition or the holders have changed.
+client::TxnRequest holders_replacement(const Board& board, const Keys& keys, PartitionId partition,
+                                       const Holders& next) {
+  constexpr auto kEqual = client::CompareResult::Equal;
+  const std::string key = keys.holders(partition);
+  return {.compare = {client::Compare::mod_revision(keys.definition(), kEqual, board.definition_modified()),
+                      client::Compare::mod_revision(key, kEqual, board.partitions()[partition].holders_modified)},
+          .success = {{client::PutRequest{.key = key, .value = encode(next)}}},
+          .use_reserve = true};
+}
+
+client::Compare has_no_primary(const Board& board, const Keys& keys, PartitionId partition) {
+  const std::string slot = keys.slot(partition, board.definition().model.name(0), 0);
+  return client::Compare::create_revision(slot, client::CompareResult::Equal, 0);
+}
+
+}  // namespace
+
+bool waits_for_holders(const Board& board, const Partition& partition, const Scene& scene) {
+  if (scene.holders && scene.holders->versions) return scene.comparison.state == Comparison::State::Waiting;
+  return supply_of(partition, scene.holders, board.participants(), board.definition()) == Supply::Awaited;
+}
+
 std::optional<client::TxnRequest> loss_acceptance(const Board& board, const Keys& keys, PartitionId partition,
                                                   client::Revision read_at) {
-  using client::Compare;
-  using client::CompareResult;
-  const Partition& entry = board.partitions()[partition];
-  const std::optional<Holders> holders = track_holders(entry, board.definition());
-  if (supply_of(entry, holders, board.participants(), board.definition()) != Supply::Awaited) return {};
-  Holders next = holders.value_or(Holders{.epoch = 1});
-  const std::string slot = keys.slot(partition, board.definition().model.name(0), 0);
-  client::TxnRequest request{
-      .compare = {Compare::mod_revision(keys.definition(), CompareResult::Equal, board.definition_modified()),
-                  Compare::mod_revision(keys.holders(partition), CompareResult::Equal, entry.holders_modified),
-                  Compare::create_revision(slot, CompareResult::Equal, 0)}};
-  for (const Holder& holder : next.current) {
-    const std::string registrations = keys.live(holder.id) + "/";
-    request.compare.push_back(Compare::create_revision(registrations, CompareResult::Less, read_at + 1));
-    request.compare.back().range_end = client::prefix_end(registrations);
+  const Board::Entry& entry = board.partitions()[partition];
+  const Scene scene = board.scene_of(entry);
+  const Holders before = scene.holders.value_or(Holders{.epoch = 1});
+  const bool waits = waits_for_holders(board, entry, scene);
+  if (!waits && (!before.versions || before.versions->skipped.empty())) return {};
+
+  Holders next = before;
+  std::vector<client::Compare> conditions;
+  if (waits) {
+    conditions.push_back(has_no_primary(board, keys, partition));
+    // The last holder goes first, so that the former holders have the order of the holders.
+    for (const Holder& holder : before.current | std::views::reverse) {
+      if (std::ranges::count(scene.comparison.available, holder.id) > 0) continue;
+      const std::string registrations = keys.live(holder.id) + "/";
+      conditions.push_back(client::Compare::create_revision(registrations, client::CompareResult::Less, read_at + 1));
+      conditions.back().range_end = client::prefix_end(registrations);
+      next.remove(holder.id);
+    }
+    if (next.versions) next.versions->promoted = {};
   }
-  next.remove_all();
-  request.success.push_back({client::PutRequest{.key = keys.holders(partition), .value = encode(next)}});
-  request.use_reserve = true;
+  if (next.versions) next.versions->skipped.clear();
+  // Without holders, the claim of the next primary begins the epoch.
+  if (!next.current.empty()) next.epoch = next.next_epoch();
+  client::TxnRequest request = holders_replacement(board, keys, partition, next);
+  request.compare.insert(request.compare.end(), conditions.begin(), conditions.end());
+  return request;
+}
+
+std::optional<client::TxnRequest> return_to_holder(const Board& board, const Keys& keys, PartitionId partition,
+                                                   const std::string& id) {
+  Holders next = board.scene_of(board.partitions()[partition]).holders.value_or(Holders());
+  if (!next.versions) return {};
+  std::vector<SkippedHolder>& skipped = next.versions->skipped;
+  const auto found =
+      std::ranges::find_if(skipped, [&](const SkippedHolder& each) { return each.newer && each.holder.id == id; });
+  if (found == skipped.end()) return {};
+  const Version kept = *found->newer;
+  next.begin_epoch(found->holder);
+  next.versions->promoted = kept;
+  // Another skipped holder may have still newer data.
+  std::erase_if(skipped, [&](const SkippedHolder& each) { return each.newer && *each.newer <= kept; });
+  for (SkippedHolder& each : skipped) each.base = kept;
+  client::TxnRequest request = holders_replacement(board, keys, partition, next);
+  request.compare.push_back(has_no_primary(board, keys, partition));
   return request;
 }
 

@@ -60,6 +60,11 @@ void Participant::on_definition(const Result<Definition>& definition) {
                                              "holders: use run_with_data()",
                                              keys_.name())});
   }
+  if (definition->extensions.compares_versions && !handlers_.read_version) {
+    return abort({Code::Refused, fmt::format("the placement {} compares versions, so its participants must report "
+                                             "them: use with_versions(), or --version-command",
+                                             keys_.name())});
+  }
   const bool is_first = !definition_;
   definition_ = *definition;
   if (is_first) {
@@ -118,12 +123,19 @@ void Participant::reconcile() {
 
 // ---- The registration ---------------------------------------------------------------------------
 
+Profile Participant::profile() const {
+  Profile made = options_.profile;
+  made.knows_extensions = true;
+  made.reports_versions = static_cast<bool>(handlers_.read_version);
+  return made;
+}
+
 void Participant::enter() {
   if (stop_ != Stop::None) return;
   phase_ = Phase::Entering;
   phase_guard_ = std::make_unique<Guard>();
   duplicate_.reset();
-  ticket_ = session_.queue().enter(keys_.live(options_.id), encode(options_.profile), Instant::never(),
+  ticket_ = session_.queue().enter(keys_.live(options_.id), encode(profile()), Instant::never(),
                                    [this](const Result<client::Place>& place) { on_entered(place); });
   timer_.start(kCheckForDuplicate, [this] { check_for_duplicate(); });
 }
@@ -149,6 +161,10 @@ void Participant::on_entered(const Result<client::Place>& place) {
       session_, keys_, Replicas::Registration{options_.id, place_, options_.profile.storage, ledger_}, *definition_,
       handlers_.replicas,
       [this](const Result<>& progress) { progress ? reconcile_.schedule() : abort(progress.error()); });
+  if (handlers_.read_version) {
+    answers_.emplace(api_, keys_, VersionAnswers::Registration{replicas_->incarnation(), place_.lease},
+                     definition_->partitions, handlers_.read_version);
+  }
   handlers_.on_notice(fmt::format("{} has joined {}", options_.id, keys_.name()));
   if (handlers_.on_start) std::exchange(handlers_.on_start, nullptr)();
 }
@@ -204,11 +220,11 @@ void Participant::supersede() {
 
 // If the write fails, the participant steps down by itself at the end of the hand-over.
 void Participant::announce_leaving() {
-  Profile profile = options_.profile;
-  profile.leaving = true;
+  Profile last = profile();
+  last.leaving = true;
   client::Write write;
   write.require(place_.key, client::Condition::Kind::CreatedAt, place_.create_revision)
-      .put(place_.key, encode(profile), place_.lease);
+      .put(place_.key, encode(last), place_.lease);
   batcher_.add(std::move(write), Instant::never(), [this](const Result<client::Written>& written) {
     if (!written && is_lasting(written.error())) abort(written.error());
     stop_ = Stop::Announced;
@@ -220,6 +236,7 @@ void Participant::announce_leaving() {
 void Participant::deregister() {
   const bool was_in = phase_ != Phase::Entering;
   replicas_.reset();
+  answers_.reset();
   timer_.cancel();
   phase_ = Phase::Deregistering;
   phase_guard_ = std::make_unique<Guard>();

@@ -22,6 +22,7 @@
 #include "recipes/placement/keys.h"
 #include "recipes/placement/records.h"
 #include "recipes/placement/replicas.h"
+#include "recipes/placement/version_answers.h"
 
 namespace witan::placement {
 
@@ -45,7 +46,8 @@ class Participant {
     Function<void(std::string)> on_notice;
     // The last callback, after stop() or after an error that a retry would repeat. No handler runs any more.
     Function<void(Result<>)> on_end;
-    Task on_start = nullptr;  // runs once, when the participant has joined for the first time
+    Task on_start = nullptr;               // runs once, when the participant has joined for the first time
+    VersionReader read_version = nullptr;  // null: refuses a placement that compares versions
   };
 
   // `session` must outlive the participant.
@@ -71,6 +73,8 @@ class Participant {
   // The replicas of the present registration, and those of superseded registrations.
   std::vector<Replicas*> all_replicas() const;
 
+  // The value of the registration.
+  Profile profile() const;
   // Registers, which waits while another registration has the id.
   void enter();
   void on_entered(const Result<client::Place>& place);
@@ -115,6 +119,7 @@ class Participant {
   HandlerLedger ledger_;
   std::vector<std::unique_ptr<Replicas>> superseded_;  // of lost registrations, until they are offline
   std::unique_ptr<Replicas> replicas_;                 // in the phases In and Falling
+  std::optional<VersionAnswers> answers_;              // as long as replicas_, if the program reports versions
   // Announced: the registration says that the participant leaves.
   enum class Stop : uint8_t { None, Requested, Announced } stop_ = Stop::None;
   Result<> result_;

@@ -9,7 +9,7 @@ namespace witan::placement {
 namespace {
 
 Profile lasting_part(Profile profile) {
-  profile.storage.clear();
+  profile.knows_extensions = profile.reports_versions = false;
   profile.leaving = profile.expired = false;
   return profile;
 }
@@ -25,6 +25,35 @@ const MemberRef& ParticipantTable::get(std::string_view id) {
 MemberRef ParticipantTable::find(std::string_view id) const {
   const auto found = members_.find(id);
   return found == members_.end() ? nullptr : found->second;
+}
+
+MemberRef ParticipantTable::heir_of(const Holder& entry) const {
+  const auto users = storages_.find(entry.storage);
+  if (users == storages_.end()) return nullptr;
+  const MemberRef owner = find(entry.id);
+  if (owner != nullptr && owner->live() != nullptr) return nullptr;
+  MemberRef heir;
+  for (const std::string& id : users->second) {
+    if (id == entry.id) continue;
+    if (heir != nullptr) return nullptr;
+    heir = find(id);
+  }
+  return heir != nullptr && heir->live() != nullptr ? heir : nullptr;
+}
+
+void ParticipantTable::review_storages(const Definition& definition) {
+  storages_.clear();
+  for (const auto& [id, member] : members_) {
+    const Profile* profile = member->profile();
+    if (profile != nullptr && !profile->storage.empty()) storages_[profile->storage].push_back(id);
+  }
+  // In other placements, participants may share an identity without sharing their data.
+  const bool has_heirs = definition.extensions.compares_versions;
+  for (const auto& [id, member] : members_) {
+    if (member->profile() == nullptr) continue;
+    const MemberRef heir = has_heirs ? heir_of({id, member->profile()->storage}) : nullptr;
+    member->heir = heir != nullptr ? heir->id : "";
+  }
 }
 
 // An unreadable value leaves the earlier one in force, so that the assignment stays.
@@ -76,7 +105,7 @@ std::string ParticipantTable::reason_to_freeze(const Definition& definition) con
   int64_t live = 0;
   for (const auto& [id, member] : members_) {
     live += member->live() != nullptr ? 1 : 0;
-    absent += member->live() == nullptr && member->record && !member->drain ? 1 : 0;
+    absent += member->live() == nullptr && member->record && !member->drain && member->heir.empty() ? 1 : 0;
   }
   if (absent * 100 <= definition.max_absent_percent * (absent + live)) return "";
   return fmt::format("{} of {} participants are absent, which is more than {}%", absent, absent + live,
@@ -87,7 +116,7 @@ std::string ParticipantTable::reason_to_freeze(const Definition& definition) con
 std::optional<Profile> ParticipantTable::wanted_record(Member& member, const Definition& definition, Instant now) {
   if (member.live() != nullptr) member.left_in_order = member.live()->profile.leaving;
   if (member.is_usable() || !frozen_.empty()) member.away_since.reset();
-  if (member.profile() == nullptr) return {};
+  if (member.profile() == nullptr || !member.heir.empty()) return {};
   Profile record = lasting_part(*member.profile());
   if (member.is_usable()) return record;
   record.expired = member.record && member.record->expired;
@@ -119,6 +148,9 @@ bool ParticipantTable::review_absence(Member& member, const Definition& definiti
 ParticipantTable::Review ParticipantTable::review(const Definition& definition, Instant now) {
   Review review;
   next_due_ = Instant::never();
+  const auto storages_before = storages_;
+  review_storages(definition);
+  review.fitness_changed = storages_ != storages_before;
   const bool was_frozen = !frozen_.empty();
   frozen_ = reason_to_freeze(definition);
   const bool is_frozen = !frozen_.empty();

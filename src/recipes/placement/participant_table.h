@@ -45,6 +45,7 @@ struct Member {
   }
   // Requires live().
   Holder as_holder() const { return {id, live()->profile.storage}; }
+  Incarnation as_incarnation() const { return {id, incarnation()}; }
   bool is_usable() const { return live() != nullptr && standing() == Standing::Usable; }
 
   std::string id;
@@ -61,6 +62,7 @@ struct Member {
   std::optional<Instant> away_since{};    // on this controller's clock
   std::optional<Instant> absent_since{};  // or leaving. Unlike `away_since`, also in a frozen placement
   bool awaited = false;                   // has been absent or leaving for less than the delay
+  std::string heir{};  // the id that has taken over the storage of this absent member, and so its partitions
   bool left_in_order = false;
   bool writing = false;  // a write of the record has changed nothing so far
 
@@ -68,6 +70,7 @@ struct Member {
   size_t replicas = 0;
   size_t primaries = 0;
   size_t pending = 0;
+  Amounts used{};  // the weights of its replicas
   std::set<Want> waiting{};
   std::optional<Want> head{};  // the first of `waiting`, while the throttle has room for it
   HostIndex index = 0;         // in the last input of the planner
@@ -88,6 +91,10 @@ class ParticipantTable {
   // Null for an unknown id.
   MemberRef find(std::string_view id) const;
   const std::map<std::string, MemberRef, std::less<>>& members() const { return members_; }
+
+  // The participant that runs on the entry's storage under another id. Null unless the entry's own participant is
+  // absent, and no third participant has that identity of storage. Valid after review().
+  MemberRef heir_of(const Holder& entry) const;
 
   // Takes a change of a registration, a member's key or a drain. Errors: the value is unreadable.
   Result<> apply(const ParsedKey& key, const client::Event& change);
@@ -110,6 +117,8 @@ class ParticipantTable {
   std::string reason_to_freeze(const Definition& definition) const;
 
  private:
+  // Fills storages_ and Member::heir.
+  void review_storages(const Definition& definition);
   Result<> apply_registration(Member& member, const client::Event& change);
   // Follows the time for which the member is unusable, and returns the due value of its key; none: no key.
   std::optional<Profile> wanted_record(Member& member, const Definition& definition, Instant now);
@@ -118,7 +127,8 @@ class ParticipantTable {
 
   const Keys& keys_;
   std::map<std::string, MemberRef, std::less<>> members_;
-  std::vector<std::pair<std::string, Profile>> hosts_;  // that counted in the last review
+  std::vector<std::pair<std::string, Profile>> hosts_;        // that counted in the last review
+  std::map<std::string, std::vector<std::string>> storages_;  // the ids of the members with each identity
   std::string frozen_;
   Instant next_due_;
 };

@@ -46,7 +46,23 @@ Members members_of(const IdList& list, ParticipantTable& participants) {
   return members;
 }
 
-// In the next three functions, an unreadable value leaves the earlier value in force.
+Result<> apply_inquiry(Partition& partition, const ParsedKey& key, const client::Event& change,
+                       ParticipantTable& participants) {
+  std::erase_if(partition.inquiries, [&](const InquiryKey& each) {
+    return each.incarnation == key.incarnation && each.member->id == key.id;
+  });
+  if (is_deleted(change)) return {};
+  partition.inquiries.push_back({participants.get(key.id), key.incarnation, change.kv.mod_revision, {}});
+  partition.inquiries.back().inquiry = TRY(decode<Inquiry>(change.kv.value));
+  return {};
+}
+
+// In the next four functions, an unreadable value leaves the earlier value in force.
+Result<> apply_weights(Partition& partition, const client::Event& change) {
+  partition.weights = is_deleted(change) ? NamedAmounts() : TRY(decode<WeightRecord>(change.kv.value)).weights;
+  return {};
+}
+
 Result<> apply_preference(Partition& partition, const client::Event& change, ParticipantTable& participants) {
   const IdList list = is_deleted(change) ? IdList() : TRY(decode<IdList>(change.kv.value));
   partition.preference = members_of(list, participants);
@@ -81,12 +97,14 @@ Result<> Partition::apply(const ParsedKey& key, const client::Event& change, con
   if (key.kind == Kind::Preference) return apply_preference(*this, change, participants);
   if (key.kind == Kind::Owners) return apply_owners(*this, change, participants);
   if (key.kind == Kind::Holders) return apply_holders(*this, change);
+  if (key.kind == Kind::Weights) return apply_weights(*this, change);
+  if (key.kind == Kind::Inquiry) return apply_inquiry(*this, key, change, participants);
   if (key.kind == Kind::Slot) {
     const std::optional<StateId> state = model.find(key.state, key.slot);
     if (!state || !model.is_bounded(*state)) return fail(Code::Invalid, "the model has no such slot");
     const Situation::Slot slot{*state, key.slot};
     std::erase_if(slots, [&](const Slot& each) { return each.slot == slot; });
-    if (!is_deleted(change)) slots.push_back({slot, change.kv.value.substr(0, kMaxName)});
+    if (!is_deleted(change)) slots.push_back({slot, change.kv.value.substr(0, kMaxName), change.kv.create_revision});
     return {};
   }
   auto replica = std::ranges::find_if(replicas, [&](const ReplicaKeys& each) {
@@ -106,6 +124,13 @@ const ReplicaKeys* Partition::replica_of(const Member& member) const {
   const auto found = std::ranges::find_if(
       replicas, [&](const ReplicaKeys& each) { return each.member.get() == &member && each.is_current(); });
   return found == replicas.end() ? nullptr : &*found;
+}
+
+const InquiryKey* Partition::inquiry_of(const Member& member) const {
+  const auto found = std::ranges::find_if(inquiries, [&](const InquiryKey& each) {
+    return each.member.get() == &member && each.incarnation == member.incarnation();
+  });
+  return found == inquiries.end() ? nullptr : &*found;
 }
 
 Candidate Partition::candidate(const Member& member, const Model& model) const {

@@ -41,17 +41,27 @@ struct ReplicaKeys {
   std::string error{};  // set exactly in the error state
 };
 
+struct InquiryKey {
+  MemberRef member;
+  Revision incarnation = 0;
+  Revision modified = 0;
+  Inquiry inquiry;  // if unreadable, older than any revision
+};
+
 struct Partition {
   struct Slot {
     Situation::Slot slot;
     std::string holder;
+    Revision token = 0;
   };
 
-  // Takes a change of an order, a report, a slot, the owners, the holders or the preference.
+  // Takes a change of one of the partition's keys.
   // Errors: the value is unreadable.
   Result<> apply(const ParsedKey& key, const client::Event& change, const Model& model, ParticipantTable& participants);
   // Null if the member's present registration has no order and no report.
   const ReplicaKeys* replica_of(const Member& member) const;
+  // Null if the member's present registration has no inquiry.
+  const InquiryKey* inquiry_of(const Member& member) const;
   Candidate candidate(const Member& member, const Model& model) const;
   std::vector<Situation::Slot> taken_slots(const Model& model) const;
 
@@ -67,6 +77,8 @@ struct Partition {
   Revision holders_modified = 0;
   bool holders_damaged = false;  // the key does not hold `holders`
   Members preference;
+  std::vector<InquiryKey> inquiries;
+  NamedAmounts weights;
 };
 
 }  // namespace witan::placement

@@ -10,6 +10,7 @@
 #include "client/connection/names.h"
 #include "foundation/base/utf8.h"
 #include "foundation/wire/json.h"
+#include "recipes/placement/extension_fields.h"
 
 namespace witan::placement {
 namespace {
@@ -17,6 +18,8 @@ namespace {
 constexpr uint32_t kFormat = 1;
 // Programs that know no holders reject this format of a definition, so they stay out of strict placements.
 constexpr uint32_t kStrictFormat = 2;
+// Likewise for programs that know no Extensions.
+constexpr uint32_t kExtendedFormat = 3;
 constexpr std::array<std::string_view, 5> kReasonNames = {"assigned", "dropped", "stopped", "lost", "reset"};
 constexpr int64_t kLongestMs = milliseconds(std::chrono::years(100)).count();
 constexpr int64_t kMaxThrottle = 1000;  // a participant has a thread for each transition
@@ -51,15 +54,29 @@ Result<> check_durability(const Definition& definition) {
   return check_range("the minimum of holders", definition.min_holders, 1, definition.replicas);
 }
 
+Result<> check_extensions(const Definition& definition) {
+  const Extensions& extensions = definition.extensions;
+  if (extensions.compares_versions && !definition.is_strict()) {
+    return fail(Code::Invalid, "only a strict placement can compare versions");
+  }
+  if (extensions.has_weights() && definition.own_planner) {
+    return fail(Code::Invalid, "weights need the built-in planner");
+  }
+  TRY(check_range("the timeout for holders in milliseconds", extensions.holder_timeout.count(), 0, kLongestMs));
+  TRY(check_range("the tolerance in percent", extensions.tolerance_percent, 1, 100));
+  return check_dimensions(extensions.dimensions);
+}
+
+// The lowest format that can hold the definition, so that as many programs as possible can read the definition.
+uint32_t format_of(const Definition& definition) {
+  if (definition.extensions != Extensions()) return kExtendedFormat;
+  return definition.is_strict() ? kStrictFormat : kFormat;
+}
+
 wire::JsonWriter begin_record(uint32_t format = kFormat) {
   wire::JsonWriter out;
   out.open('{').field("format", format);
   return out;
-}
-
-// A number above the range of int64_t reads as its maximum, which no check accepts.
-int64_t read_number(const wire::Json& json, int64_t fallback = 0) {
-  return static_cast<int64_t>(std::min<uint64_t>(json.number(static_cast<uint64_t>(fallback)), INT64_MAX));
 }
 
 Result<> read(const wire::Json& in, Definition& out) {
@@ -82,7 +99,9 @@ Result<> read(const wire::Json& in, Definition& out) {
   out.max_absent_percent = read_number(in["max_absent_percent"], out.max_absent_percent);
   out.maintenance = in["maintenance"].flag();
   out.own_planner = in["own_planner"].flag();
-  if (in["format"].number<uint32_t>() == kStrictFormat) {
+  const auto format = in["format"].number<uint32_t>();
+  if (format == kExtendedFormat) out.extensions = read_extensions(in);
+  if (format == kStrictFormat || (format == kExtendedFormat && in["strict"].flag())) {
     out.strictness = Strictness::Strict;
     out.min_holders = read_number(in["min_holders"], out.min_holders);
   }
@@ -97,7 +116,10 @@ Result<> read(const wire::Json& in, Profile& out) {
          .tags = in["tags"].texts(),
          .storage = in["storage"].text(),
          .leaving = in["leaving"].flag(),
-         .expired = in["expired"].flag()};
+         .expired = in["expired"].flag(),
+         .capacities = read_amounts(in["capacities"]),
+         .knows_extensions = in["knows_extensions"].flag(),
+         .reports_versions = in["reports_versions"].flag()};
   return check(out);
 }
 
@@ -119,6 +141,17 @@ Result<> read(const wire::Json& in, Report& out) {
   return {};
 }
 
+Result<> read(const wire::Json& in, Inquiry& out) {
+  out = {.after = read_number(in["after"]), .error = shortened(in["error"].text())};
+  if (in["version"]) out.version = read_version(in["version"]);
+  return {};
+}
+
+Result<> read(const wire::Json& in, WeightRecord& out) {
+  out.weights = read_amounts(in["weights"]);
+  return check_weights(out.weights);
+}
+
 Result<> read(const wire::Json& in, IdList& out) {
   out.ids = in["ids"].texts();
   out.controller = read_number(in["controller"]);
@@ -134,6 +167,7 @@ Result<> read(const wire::Json& in, Holders& out) {
   for (const wire::Json& each : in["former"].items()) {
     out.former.push_back({read_holder(each), read_number(each["epoch"])});
   }
+  if (in["versions"]) out.versions = read_version_record(in["versions"]);
   return check(out);
 }
 
@@ -146,7 +180,8 @@ Result<> read(const wire::Json& in, ControllerRecord& out) {
   out = {.name = in["name"].text(),
          .problem = shortened(in["problem"].text()),
          .idle = in["idle"].flag(),
-         .tracks_holders = in["tracks_holders"].flag()};
+         .tracks_holders = in["tracks_holders"].flag(),
+         .knows_extensions = in["knows_extensions"].flag()};
   return client::check_name("the name", out.name, kMaxName);
 }
 
@@ -212,6 +247,7 @@ Result<> check(const Definition& definition) {
   TRY(check_range("the transition timeout in milliseconds", definition.transition_timeout.count(), 1, kLongestMs));
   TRY(check_range("the percentage of absent participants", definition.max_absent_percent, 0, 100));
   TRY(check_durability(definition));
+  TRY(check_extensions(definition));
   return client::check_tags(definition.tags, kMaxTags, kMaxName);
 }
 
@@ -221,6 +257,7 @@ Result<> check(const Profile& profile) {
   TRY(check_range("the weight", profile.weight, 1, kMaxWeight));
   TRY(check_range("the capacity", profile.capacity, 0, INT32_MAX));
   TRY(check_storage(profile.storage));
+  TRY(check_capacities(profile.capacities));
   return client::check_tags(profile.tags, kMaxTags, kMaxName);
 }
 
@@ -246,13 +283,15 @@ Result<> check(const Holders& holders) {
     }
   }
   for (const FormerHolder& each : holders.former) TRY(check_holder(each.holder));
+  if (!holders.versions) return {};
+  for (const SkippedHolder& each : holders.versions->skipped) TRY(check_holder(each.holder));
   return {};
 }
 
 // ---- Encoding -----------------------------------------------------------------------------------
 
 std::string encode(const Definition& definition) {
-  wire::JsonWriter out = begin_record(definition.is_strict() ? kStrictFormat : kFormat);
+  wire::JsonWriter out = begin_record(format_of(definition));
   out.field("partitions", definition.partitions).field("replicas", definition.replicas).key("states").open('[');
   for (const ModelState& state : definition.model.states()) {
     out.open('{').field("name", state.name).optional("bound", state.bound).close('}');
@@ -266,6 +305,9 @@ std::string encode(const Definition& definition) {
   out.field("max_absent_percent", definition.max_absent_percent);
   out.optional("maintenance", definition.maintenance).optional("own_planner", definition.own_planner);
   if (definition.is_strict()) out.field("min_holders", definition.min_holders);
+  if (format_of(definition) == kExtendedFormat) {
+    write_extensions(out.field("strict", definition.is_strict()), definition.extensions);
+  }
   return out.close('}').take();
 }
 
@@ -273,6 +315,8 @@ std::string encode(const Profile& profile) {
   wire::JsonWriter out = begin_record();
   out.optional("zone", profile.zone).optional("address", profile.address).field("weight", profile.weight);
   out.optional("capacity", profile.capacity).optional("tags", profile.tags).optional("storage", profile.storage);
+  if (!profile.capacities.empty()) write_amounts(out, "capacities", profile.capacities);
+  out.optional("knows_extensions", profile.knows_extensions).optional("reports_versions", profile.reports_versions);
   return out.optional("leaving", profile.leaving).optional("expired", profile.expired).close('}').take();
 }
 
@@ -293,6 +337,19 @@ std::string encode(const Report& report) {
   return out.optional("error", report.error).close('}').take();
 }
 
+std::string encode(const Inquiry& inquiry) {
+  wire::JsonWriter out = begin_record();
+  out.field("after", inquiry.after).optional("error", inquiry.error);
+  if (inquiry.version) write_version(out, "version", *inquiry.version);
+  return out.close('}').take();
+}
+
+std::string encode(const WeightRecord& record) {
+  wire::JsonWriter out = begin_record();
+  write_amounts(out, "weights", record.weights);
+  return out.close('}').take();
+}
+
 std::string encode(const IdList& list) {
   wire::JsonWriter out = begin_record();
   out.field("ids", list.ids).optional("controller", list.controller).optional("tracks_holders", list.tracks_holders);
@@ -309,7 +366,9 @@ std::string encode(const Holders& holders) {
   for (const auto& [holder, epoch] : holders.former) {
     out.open('{').field("id", holder.id).optional("storage", holder.storage).field("epoch", epoch).close('}');
   }
-  return out.close(']').close('}').take();
+  out.close(']');
+  if (holders.versions) write_version_record(out, *holders.versions);
+  return out.close('}').take();
 }
 
 std::string encode(const DrainRecord& drain) {
@@ -319,7 +378,7 @@ std::string encode(const DrainRecord& drain) {
 std::string encode(const ControllerRecord& controller) {
   wire::JsonWriter out = begin_record();
   out.field("name", controller.name).optional("problem", controller.problem).optional("idle", controller.idle);
-  out.optional("tracks_holders", controller.tracks_holders);
+  out.optional("tracks_holders", controller.tracks_holders).optional("knows_extensions", controller.knows_extensions);
   return out.close('}').take();
 }
 
@@ -328,9 +387,9 @@ Result<Record> decode(std::string_view bytes) {
   const wire::JsonDocument document(bytes);
   const auto format = document.root()["format"].number<uint32_t>();
   TRY(document.check());
-  const bool is_strict_definition = std::is_same_v<Record, Definition> && format == kStrictFormat;
-  if (format != kFormat && !is_strict_definition) {
-    return fail(Code::Invalid, fmt::format("the value has the format {}, and this program reads {}", format, kFormat));
+  constexpr uint32_t kLatest = std::is_same_v<Record, Definition> ? kExtendedFormat : kFormat;
+  if (format < kFormat || format > kLatest) {
+    return fail(Code::Invalid, fmt::format("the value has the format {}, and this program reads {}", format, kLatest));
   }
   Record record;
   const Result<> valid = read(document.root(), record);
@@ -342,6 +401,8 @@ template Result<Definition> decode(std::string_view);
 template Result<Profile> decode(std::string_view);
 template Result<Order> decode(std::string_view);
 template Result<Report> decode(std::string_view);
+template Result<Inquiry> decode(std::string_view);
+template Result<WeightRecord> decode(std::string_view);
 template Result<IdList> decode(std::string_view);
 template Result<Holders> decode(std::string_view);
 template Result<DrainRecord> decode(std::string_view);

@@ -13,6 +13,7 @@
 #include "recipes/placement/holders.h"
 #include "recipes/placement/keys.h"
 #include "recipes/placement/model.h"
+#include "recipes/placement/weights.h"
 
 namespace witan::placement {
 
@@ -20,6 +21,18 @@ inline constexpr size_t kMaxName = 100;  // bytes of an id, a zone, a tag, and t
 inline constexpr size_t kMaxTags = 32;
 inline constexpr size_t kMaxPreference = 32;  // ids
 inline constexpr size_t kMaxError = 500;      // bytes; a longer text is cut
+
+// The settings that need format 3 of the definition. witan::DataVersions and witan::WeightChange describe them.
+struct Extensions {
+  bool compares_versions = false;
+  milliseconds holder_timeout{};  // 0: none
+  std::vector<Dimension> dimensions{};
+  int64_t tolerance_percent = 5;
+
+  bool has_weights() const { return !dimensions.empty(); }
+
+  friend bool operator==(const Extensions&, const Extensions&) = default;
+};
 
 // witan::PlacementSpec and witan::Durability describe the fields.
 struct Definition {
@@ -37,6 +50,7 @@ struct Definition {
   bool own_planner = false;
   Strictness strictness = Strictness::Automatic;
   int64_t min_holders = 1;
+  Extensions extensions{};
 
   bool is_strict() const { return strictness == Strictness::Strict; }
   size_t least_replicas() const;
@@ -55,9 +69,12 @@ struct Profile {
   int64_t weight = 1;
   int64_t capacity = 0;  // 0: no limit
   std::vector<std::string> tags{};
-  std::string storage{};  // in a registration only
-  bool leaving = false;   // in a registration only
-  bool expired = false;   // in a member's key only: the delay has passed
+  std::string storage{};
+  bool leaving = false;  // in a registration only
+  bool expired = false;  // in a member's key only: the delay has passed
+  NamedAmounts capacities{};
+  bool knows_extensions = false;  // in a registration only
+  bool reports_versions = false;  // in a registration only
 
   friend bool operator==(const Profile&, const Profile&) = default;
 };
@@ -95,6 +112,21 @@ struct Report {
   friend bool operator==(const Report&, const Report&) = default;
 };
 
+// The controller's question for the version of a replica's data. The participant adds its answer to the same key.
+struct Inquiry {
+  Revision after = 0;  // the version is read later than this revision
+  std::optional<Version> version{};
+  std::string error{};  // in place of the version; the participant keeps trying
+
+  friend bool operator==(const Inquiry&, const Inquiry&) = default;
+};
+
+struct WeightRecord {
+  NamedAmounts weights;
+
+  friend bool operator==(const WeightRecord&, const WeightRecord&) = default;
+};
+
 // The owners of a partition, or its preference list.
 struct IdList {
   std::vector<std::string> ids;
@@ -115,6 +147,7 @@ struct ControllerRecord {
   std::string problem{};       // of the last plan
   bool idle = false;           // with a planner of its own: the plan is carried out
   bool tracks_holders = true;  // false in the record of a program that knows no holders
+  bool knows_extensions = true;
 
   friend bool operator==(const ControllerRecord&, const ControllerRecord&) = default;
 };
@@ -134,6 +167,8 @@ std::string encode(const Definition& definition);
 std::string encode(const Profile& profile);
 std::string encode(const Order& order);
 std::string encode(const Report& report);
+std::string encode(const Inquiry& inquiry);
+std::string encode(const WeightRecord& record);
 std::string encode(const IdList& list);
 std::string encode(const Holders& holders);
 std::string encode(const DrainRecord& drain);

@@ -55,7 +55,8 @@ client::Cache Replicas::follow(const std::string& prefix,
   return {session_.api(), prefix, client::prefix_end(prefix), [this, on_change](const client::CacheUpdate& update) {
             for (const client::TableChange& change : update.changes) {
               const ParsedKey key = keys_.parse(change.item.key());
-              if (key.kind == ParsedKey::Kind::Foreign || key.partition >= definition_.partitions) continue;
+              const bool is_of_replica = key.kind == ParsedKey::Kind::Order || key.kind == ParsedKey::Kind::Report;
+              if (!is_of_replica || key.partition >= definition_.partitions) continue;
               (this->*on_change)(key.partition, change);
               touch(key.partition);
             }
@@ -483,13 +484,22 @@ bool Replicas::add_holders_to_claim(const Replica& replica, client::Write& claim
   const std::optional<Holders>& record = replica.holders->record;
   claim.require(key, ModifiedAt, replica.holders->modified);
   if (!record) return !definition_.is_strict();
-  if (record->find(self_, definition_.strictness)) return true;
-  if (replica.command->order.epoch != record->next_epoch()) return false;
-  // Only an operator gives up the holders of a strict placement, whatever the order says.
-  if (definition_.is_strict() && !record->current.empty() && !planted(Bug::HoldersIgnored)) return false;
+  if (definition_.extensions.compares_versions && !record->versions) return false;
   Holders next = *record;
-  next.begin_epoch(self_);
-  claim.put(key, encode(next));
+  if (!record->find(self_, definition_.strictness)) {
+    if (replica.command->order.epoch != record->next_epoch()) return false;
+    // Only an operator gives up the holders of a strict placement, whatever the order says.
+    if (definition_.is_strict() && !record->current.empty() && !planted(Bug::HoldersIgnored)) return false;
+    next.begin_epoch(self_);
+  } else if (record->versions && !record->versions->is_eligible(incarnation_)) {
+    return false;
+  }
+  if (next.versions) {
+    next.versions->confirmed[self_.id] = incarnation_.number;
+    next.versions->eligible.clear();
+    next.versions->primary = self_.id;
+  }
+  if (next != *record) claim.put(key, encode(next));
   return true;
 }
 

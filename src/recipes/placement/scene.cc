@@ -12,19 +12,20 @@ namespace {
 // One call of make_scene().
 class SceneBuilder {
  public:
-  SceneBuilder(const Partition& partition, const Members& target, TargetState state,
-               const ParticipantTable& participants, const Definition& definition)
-      : partition_(partition), target_(target), state_(state), participants_(participants), definition_(definition),
-        model_(definition.model),
-        is_final_(state == TargetState::Planned && std::ranges::all_of(target, &Member::is_usable)) {}
+  SceneBuilder(const ComparisonInput& input, TargetState state)
+      : input_(input), partition_(input.partition), target_(input.target), state_(state),
+        participants_(input.participants), definition_(input.definition), model_(definition_.model),
+        is_final_(state == TargetState::Planned && std::ranges::all_of(target_, &Member::is_usable)) {}
 
   Scene run() && {
     scene_.holders = track_holders(partition_, definition_);
+    if (scene_.holders) scene_.comparison = compare_versions(input_, *scene_.holders);
     scene_.situation = {
         .taken = partition_.taken_slots(model_),
         .targets = target_.size(),
         .planning = state_ == TargetState::Planning,
-        .may_begin_epoch = supply_of(partition_, scene_.holders, participants_, definition_) == Supply::None};
+        .may_begin_epoch = supply_of(partition_, scene_.holders, participants_, definition_) == Supply::None,
+        .comparing = scene_.comparison.state == Comparison::State::Asking};
     for (const MemberRef& member : target_) {
       if (member->is_usable()) add(member);
     }
@@ -53,10 +54,40 @@ class SceneBuilder {
     if (scene_.holders) {
       candidate.holder = scene_.holders->find(member->as_holder(), definition_.strictness);
       candidate.former = scene_.holders->find_former(member->as_holder(), definition_.strictness);
+      if (!candidate.holder && !candidate.former) candidate.former = inherited_rank(member);
     }
     if (model_.promotes_holders() && !candidate.holder) check_promotion(*member, candidate);
+    if (scene_.holders && scene_.holders->versions) apply_comparison(member, candidate);
     scene_.situation.candidates.push_back(candidate);
     scene_.members.push_back(member);
+  }
+
+  // A member that has the storage of a holder or former holder under a new id ranks as a former holder. It is thus
+  // preferred for a new epoch, and is never told to delete that data.
+  std::optional<size_t> inherited_rank(const MemberRef& member) const {
+    const Holders& holders = *scene_.holders;
+    const auto is_inherited = [&](const Holder& entry) {
+      if (entry.storage.empty() || entry.storage != member->profile()->storage) return false;
+      return holders.versions || participants_.heir_of(entry) == member;
+    };
+    if (std::ranges::any_of(holders.current, is_inherited)) return 0;
+    const auto found = std::ranges::find_if(holders.former, is_inherited, &FormerHolder::holder);
+    if (found == holders.former.end()) return {};
+    return found - holders.former.begin();
+  }
+
+  void apply_comparison(const MemberRef& member, Candidate& candidate) const {
+    const VersionRecord& record = *scene_.holders->versions;
+    const Comparison& comparison = scene_.comparison;
+    candidate.held_back = record.is_skipped(member->as_holder()) ||
+                          std::ranges::count(comparison.held_back, member) > 0 || scene_.situation.comparing;
+    if (!candidate.holder) return;
+    candidate.unconfirmed = !record.is_confirmed(member->as_incarnation());
+    // Beside a primary, any confirmed holder is a reason for a hand-over. The comparison follows the demotion.
+    candidate.barred = partition_.slots.empty() ? !record.is_eligible(member->as_incarnation()) : candidate.unconfirmed;
+    if (comparison.state == Comparison::State::Stopped) candidate.barred = true;
+    const bool claims = candidate.heading() == 0 && candidate.state != 0 && partition_.slots.empty();
+    if (claims && candidate.barred && !candidate.failed) candidate.stuck = true;
   }
 
   // A replica that is no holder may be on its way to a slot only to begin an epoch. The order is withdrawn if a holder
@@ -75,9 +106,13 @@ class SceneBuilder {
       if (const MemberRef member = present_member(holder, participants_, definition_)) add(member);
     }
     if (!scene_.situation.may_begin_epoch) return;
-    for (const FormerHolder& former : scene_.holders->former) {
-      const MemberRef member = present_member(former.holder, participants_, definition_);
+    const auto add_if_usable = [this](const MemberRef& member) {
       if (member != nullptr && member->is_usable()) add(member);
+    };
+    for (const Holder& holder : scene_.holders->current) add_if_usable(participants_.heir_of(holder));
+    for (const FormerHolder& former : scene_.holders->former) {
+      add_if_usable(present_member(former.holder, participants_, definition_));
+      add_if_usable(participants_.heir_of(former.holder));
     }
   }
 
@@ -114,6 +149,8 @@ class SceneBuilder {
       return found == partition_.preference.end() ? nullptr : *found;
     }
     if (definition_.own_planner) return nullptr;
+    const std::vector<Dimension>& dimensions = definition_.extensions.dimensions;
+    const Amounts weights = weights_of(partition_.weights, dimensions);
     MemberRef best;
     std::pair<bool, double> best_rank;
     for (const auto& [id, member] : participants_.members()) {
@@ -122,6 +159,7 @@ class SceneBuilder {
       const auto has_tag = [&](const std::string& tag) { return std::ranges::count(profile.tags, tag) > 0; };
       const bool is_full = profile.capacity > 0 && std::cmp_greater_equal(member->replicas, profile.capacity);
       if (is_full || !std::ranges::all_of(definition_.tags, has_tag)) continue;
+      if (!fits_capacities(weights, member->used, capacities_of(profile.capacities, dimensions))) continue;
       const auto in_zone = [&](const MemberRef& other) {
         return other->is_usable() && other->profile()->zone == profile.zone;
       };
@@ -132,6 +170,7 @@ class SceneBuilder {
     return best;
   }
 
+  const ComparisonInput& input_;
   const Partition& partition_;
   const Members& target_;
   const TargetState state_;
@@ -144,9 +183,6 @@ class SceneBuilder {
 
 }  // namespace
 
-Scene make_scene(const Partition& partition, const Members& target, TargetState state,
-                 const ParticipantTable& participants, const Definition& definition) {
-  return SceneBuilder(partition, target, state, participants, definition).run();
-}
+Scene make_scene(const ComparisonInput& input, TargetState state) { return SceneBuilder(input, state).run(); }
 
 }  // namespace witan::placement

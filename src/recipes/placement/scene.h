@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "recipes/placement/comparison.h"
 #include "recipes/placement/decision.h"
 #include "recipes/placement/holders.h"
 #include "recipes/placement/participant_table.h"
@@ -16,7 +17,8 @@ namespace witan::placement {
 struct Scene {
   Situation situation;
   Members members;                 // of each candidate
-  std::optional<Holders> holders;  // the result of track_holders()
+  std::optional<Holders> holders;  // the result of track_holders() and compare_versions()
+  Comparison comparison;
 };
 
 enum class TargetState : uint8_t {
@@ -25,7 +27,6 @@ enum class TargetState : uint8_t {
   Frozen,    // the target is the owners
 };
 
-Scene make_scene(const Partition& partition, const Members& target, TargetState state,
-                 const ParticipantTable& participants, const Definition& definition);
+Scene make_scene(const ComparisonInput& input, TargetState state);
 
 }  // namespace witan::placement

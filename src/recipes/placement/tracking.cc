@@ -174,6 +174,14 @@ MemberRef present_member(const Holder& entry, const ParticipantTable& participan
   return matches(entry, member->as_holder(), definition.strictness) ? member : nullptr;
 }
 
+std::string hindrance_of(const Holder& holder, const ParticipantTable& participants, const Definition& definition) {
+  if (const MemberRef heir = participants.heir_of(holder)) return "is absent, and " + heir->id + " has its storage";
+  const MemberRef member = participants.find(holder.id);
+  if (member == nullptr || member->live() == nullptr) return "is absent";
+  if (!matches(holder, member->as_holder(), definition.strictness)) return "runs with another storage";
+  return member->standing() == Standing::Leaving ? "is stopping" : "has failed and needs a reset";
+}
+
 Supply supply_of(const Partition& partition, const std::optional<Holders>& holders,
                  const ParticipantTable& participants, const Definition& definition) {
   if (!holders) return Supply::Awaited;

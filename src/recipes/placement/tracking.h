@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 
 #include "recipes/placement/holders.h"
 #include "recipes/placement/participant_table.h"
@@ -16,6 +17,9 @@ std::optional<Holders> track_holders(const Partition& partition, const Definitio
 
 // The member of a holder or former holder; null unless the member is live with the entry's storage.
 MemberRef present_member(const Holder& entry, const ParticipantTable& participants, const Definition& definition);
+
+// Why a holder cannot be promoted, such as "is absent". Requires such a holder.
+std::string hindrance_of(const Holder& holder, const ParticipantTable& participants, const Definition& definition);
 
 // The best that the holders of a partition offer.
 enum class Supply : uint8_t {

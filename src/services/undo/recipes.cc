@@ -39,6 +39,7 @@ constexpr RecipePart kRecipeParts[] = {
     {RecipeKind::Placement, "/control/owners/"},
     {RecipeKind::Placement, "/control/members/"},
     {RecipeKind::Placement, "/control/preferences/"},
+    {RecipeKind::Placement, "/control/weights/"},
     {RecipeKind::Placement, "/control/drains/"},
 };
 

@@ -21,4 +21,8 @@ int list_holders(const Client& client, const ClientCommand& command, const Argum
 int admit_holder(const Client& client, const ClientCommand& command, const Arguments& arguments);
 int remove_holder(const Client& client, const ClientCommand& command, const Arguments& arguments);
 
+// These subcommands have their arguments in their own files.
+Subcommand placement_versions_command();
+Subcommand placement_weights_command();
+
 }  // namespace witan::cli

@@ -166,6 +166,10 @@ Subcommand placement_join_command() {
                      {"--weight", PlacementKind::Number, "the share of the replicas and primaries (default 1)", "N",
                       false, 1},
                      {"--capacity", PlacementKind::Number, "the most replicas (default 0: no limit)", "N"},
+                     {"--capacities", PlacementKind::Name, "in the dimensions of `witan placement weights`",
+                      "NAME=N,NAME=N"},
+                     {"--version-command", PlacementKind::Name,
+                      "a shell command that prints TOKEN:SEQUENCE for the data of WITAN_PARTITION", "COMMAND"},
                      {"--tag", PlacementKind::Texts, "a tag of this participant; may be repeated", "TAG"},
                      {"--hand-over", PlacementKind::Duration,
                       "longest wait for the controller after a signal (default 10s)", "DURATION"},
@@ -297,6 +301,8 @@ CommandFamily placement_commands() {
                       std::move(plan), placement_set_command(), placement_drain_command(), std::move(enable),
                       std::move(reset), std::move(remove), std::move(controller)}};
   for (Subcommand& each : placement_holder_commands()) family.subcommands.push_back(std::move(each));
+  family.subcommands.push_back(placement_versions_command());
+  family.subcommands.push_back(placement_weights_command());
   return family;
 }
 

@@ -25,9 +25,12 @@
 #include "program/cli/until_signal.h"
 #include "recipes/placement/commands/actions.h"
 #include "recipes/placement/commands/data_text.h"
+#include "recipes/placement/number_texts.h"
 #include "recipes/placement/records.h"
+#include "witan/data_versions.h"
 #include "witan/participant.h"
 #include "witan/placement.h"
+#include "witan/placement_weights.h"
 #include "witan/session.h"
 
 namespace witan::cli {
@@ -123,6 +126,19 @@ std::string run_transition(os::Job job, const StateModel& model, DataTransition&
   return result->exit_code == 0 && !result->stopped ? "" : transition_failure(*std::move(result));
 }
 
+// Runs --version-command, on several threads at once.
+Result<DataVersion> run_version_command(const Arguments& arguments, int partition) {
+  constexpr Duration kLimit = seconds(30);  // the end of the participant waits for a command that hangs
+  os::JobResult result = TRY(
+      os::run_job({.words = {"sh", "-c", arguments.text("--version-command")},
+                   .variables = {"WITAN_ID=" + arguments.text("--id"), fmt::format("WITAN_PARTITION={}", partition)},
+                   .timeout = kLimit}));
+  if (result.exit_code != 0 || result.stopped) return fail(Code::Io, transition_failure(std::move(result)));
+  const Result<placement::Version> version = placement::parse_version(result.output);
+  if (!version) return fail(Code::Invalid, "the output of --version-command: " + version.error().message);
+  return DataVersion{version->token, version->sequence};
+}
+
 // The first signal requests `stop`, and prints `stopping` if that text is not empty. The second signal ends the
 // process, and the watchdogs then kill the commands.
 Result<> run_until_signal(SignalQueue& signals, std::stop_source& stop, std::string_view stopping,
@@ -166,6 +182,8 @@ int join_placement(const Client& client, const ClientCommand& command, const Arg
   const std::string name = arguments.text("NAME");
   const std::string task = "take part in " + one_line_of(name);
   if (const Result<> found = os::find_program(arguments.program[0]); !found) return fail_program(found.error());
+  const Result<DimensionAmounts> capacities = placement::parse_amounts(arguments.text("--capacities"));
+  if (!capacities) return fail_usage("--capacities: " + capacities.error().message);
   const Result<PlacementSettings> settings = Placement(client, name).settings();
   if (!settings) return fail_reading_named(command, task, settings.error());
   const DataOptions data{.storage = arguments.text("--storage")};
@@ -175,7 +193,11 @@ int join_placement(const Client& client, const ClientCommand& command, const Arg
 
   const auto log = std::make_shared<PlacementLog>(command.json);
   const Session session(client, arguments.duration("--ttl", seconds(10)));
-  const Participant participant(session, name, participant_options(arguments, log));
+  Participant participant =
+      with_capacities(Participant(session, name, participant_options(arguments, log)), *capacities);
+  if (arguments.has("--version-command")) {
+    participant = with_versions(participant, [&](int partition) { return run_version_command(arguments, partition); });
+  }
   const os::Job job{.words = arguments.program,
                     .variables = {"WITAN_ID=" + arguments.text("--id")},
                     .output_to = command.json ? stderr : stdout};

@@ -73,16 +73,6 @@ Result<DataStatus> wait_until_settled(const Placement& placement, std::string_vi
   }
 }
 
-std::string plan_json(const PlacementPlan& plan) {
-  wire::JsonWriter out;
-  out.open('{').key("moves").open('[');
-  for (const PlacementPlan::Move& move : plan.moves) {
-    out.open('{').field("partition", move.partition).field("primary", move.primary);
-    out.optional("from", move.from).optional("to", move.to).field("why", move.why).close('}');
-  }
-  return out.close(']').field("problems", plan.problems).field("frozen", plan.frozen).close('}').take() + "\n";
-}
-
 }  // namespace
 
 int show_placement(const Client& client, const ClientCommand& command, const Arguments& arguments) {
@@ -143,7 +133,8 @@ int show_placement_plan(const Client& client, const ClientCommand& command, cons
   if (!flags->empty()) query.spec = flags->applied_to(*stored).spec;
   const Result<PlacementPlan> plan = placement.plan(query);
   if (!plan) return fail_reading_named(command, task, plan.error());
-  return print_now(command.json ? plan_json(*plan) : plan_text(placement_view(name, arguments), *plan));
+  return print_now(command.json ? open_plan_json(*plan).close('}').take() + "\n"
+                                : plan_text(placement_view(name, arguments), *plan));
 }
 
 }  // namespace witan::cli

@@ -71,6 +71,17 @@ std::string partition_json(const DataStatus& status, size_t partition) {
   return out.take() + "\n";
 }
 
+wire::JsonWriter open_plan_json(const PlacementPlan& plan) {
+  wire::JsonWriter out;
+  out.open('{').key("moves").open('[');
+  for (const PlacementPlan::Move& move : plan.moves) {
+    out.open('{').field("partition", move.partition).field("primary", move.primary);
+    out.optional("from", move.from).optional("to", move.to).field("why", move.why).close('}');
+  }
+  out.close(']').field("problems", plan.problems).field("frozen", plan.frozen);
+  return out;
+}
+
 std::string holders_json(const PartitionData& data, const Durability& durability) {
   wire::JsonWriter out;
   out.open('{').field("min_holders", durability.min_holders);

@@ -52,15 +52,6 @@ std::string cut_hint(size_t shown, size_t count, std::string_view what) {
   return shown == count ? "" : fmt::format("... and {} more {}; --all prints them\n", count - shown, what);
 }
 
-// As table(), but escapes the cells, and ends no line with spaces.
-std::string placement_table(PlacementRows rows) {
-  for (std::vector<std::string>& row : rows) {
-    while (row.back().empty()) row.pop_back();
-    for (std::string& cell : row) cell = one_line_of(cell);
-  }
-  return table(rows);
-}
-
 std::string placement_notes(const PlacementView& view, std::string_view title, const std::vector<std::string>& notes,
                             std::string_view what) {
   if (notes.empty()) return {};
@@ -313,6 +304,15 @@ std::string plan_text(const PlacementView& view, const PlacementPlan& plan) {
   return out + placement_notes(view, "Problems", plan.problems, "problems");
 }
 
+// As table(), but escapes the cells, and ends no line with spaces.
+std::string placement_table(PlacementRows rows) {
+  for (std::vector<std::string>& row : rows) {
+    while (row.back().empty()) row.pop_back();
+    for (std::string& cell : row) cell = one_line_of(cell);
+  }
+  return table(rows);
+}
+
 std::string activity_text(const DataStatus& data) {
   const PlacementStatus& status = data.placement;
   size_t moving = 0;
@@ -353,7 +353,7 @@ bool is_placement_ready(const DataStatus& data) {
   for (size_t number = 0; number < data.partitions.size(); ++number) {
     const std::vector<PlacementStatus::Replica>& replicas = data.placement.partitions[number].replicas;
     const bool is_served = std::ranges::count(replicas, first_state, &PlacementStatus::Replica::state) > 0;
-    if (!is_served || lacks_holders(data, number)) return false;
+    if (!is_served || lacks_holders(data, number) || !data.partitions[number].waiting.empty()) return false;
   }
   return true;
 }

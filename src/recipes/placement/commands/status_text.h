@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "witan/placement.h"
 
@@ -20,6 +21,8 @@ std::string placement_text(const PlacementView& view, const DataStatus& data);
 // The replicas of one partition with their tokens and addresses, and its holders, in complete lines.
 std::string partition_text(const DataStatus& data, size_t partition);
 std::string plan_text(const PlacementView& view, const PlacementPlan& plan);
+// Aligns the columns. The first row has the titles.
+std::string placement_table(std::vector<std::vector<std::string>> rows);
 
 // The next three functions return a part of a line.
 // "settled", or the transitions that run; then the partitions that lack replicas or holders.

@@ -20,11 +20,6 @@ using client::CompareResult;
 
 constexpr size_t kResetsOfTransaction = 128;  // the servers' limit of operations
 
-Result<client::TxnResponse> run_placement_txn(Engine& engine, const client::TxnRequest& request) {
-  return engine.wait<client::TxnResponse>(
-      [&](client::Api& api, Done<client::TxnResponse> done) { api.txn(request, engine.timeout(), std::move(done)); });
-}
-
 Compare none_below(const std::string& prefix) {
   Compare compare = Compare::create_revision(prefix, CompareResult::Equal, 0);
   compare.range_end = client::prefix_end(prefix);
@@ -107,7 +102,8 @@ Placement::Placement(const Client& client, std::string name)
 Result<> Placement::create(const PlacementSpec& spec) const {
   const placement::Keys keys = TRY(placement_keys(name_));
   const placement::Definition definition = TRY(library::placement_definition(spec));
-  const placement::Definition stored = TRY(library::create_unless_exists(*engine_, keys, definition));
+  placement::Definition stored = TRY(library::create_unless_exists(*engine_, keys, definition));
+  stored.extensions = {};  // they are no part of the spec
   if (stored == definition) return {};
   return fail(Code::Exists,
               fmt::format("the placement {} exists with other settings: change these, or delete it", keys.name()));

@@ -16,11 +16,6 @@ namespace {
 
 constexpr size_t kMaxPlacementName = 255;
 
-// A negative duration stays negative, so that the check rejects it.
-milliseconds placement_span(std::chrono::nanoseconds span) {
-  return span < Duration::zero() ? milliseconds(-1) : std::chrono::ceil<milliseconds>(Wait(span).limit());
-}
-
 StateModel state_model(const placement::Model& model) {
   StateModel made{.states = {}, .transitions = model.transitions()};
   for (const placement::ModelState& state : model.states())
@@ -58,6 +53,10 @@ Assignment assignment_of(const placement::Layout& layout, const std::vector<plac
 }
 
 }  // namespace
+
+milliseconds placement_span(std::chrono::nanoseconds span) {
+  return span < Duration::zero() ? milliseconds(-1) : std::chrono::ceil<milliseconds>(Wait(span).limit());
+}
 
 Result<placement::Keys> placement_keys(const std::string& name) {
   const std::string_view bare = std::string_view(name).substr(0, name.find_last_not_of('/') + 1);

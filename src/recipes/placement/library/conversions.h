@@ -17,6 +17,8 @@ namespace witan::library {
 Result<placement::Keys> placement_keys(const std::string& name);
 Result<placement::Definition> placement_definition(const PlacementSpec& spec, const Durability& durability = {});
 Result<placement::Profile> placement_profile(const ParticipantInfo& info);
+// Rounds up. A negative duration stays negative, so that the check rejects it.
+milliseconds placement_span(std::chrono::nanoseconds span);
 // An empty name means the first state.
 Result<placement::StateId> serving_state(const placement::Model& model, std::string_view name);
 

@@ -6,15 +6,11 @@
 #include <fmt/ranges.h>
 
 #include "recipes/placement/library/conversions.h"
+#include "recipes/placement/loss.h"
 #include "recipes/placement/tracking.h"
 
 namespace witan::library {
 namespace {
-
-bool waits_for_holder(const placement::Board& board, const placement::Partition& partition,
-                      const std::optional<placement::Holders>& holders) {
-  return supply_of(partition, holders, board.participants(), board.definition()) == placement::Supply::Awaited;
-}
 
 placement::LocatedHolder locate_holder(const placement::Board& board, const placement::Partition& partition,
                                        const placement::Holder& holder) {
@@ -29,48 +25,85 @@ placement::LocatedHolder locate_holder(const placement::Board& board, const plac
   return located;
 }
 
-// Requires a holder of a partition that waits.
-const char* hindrance_of(const placement::Board& board, const placement::Holder& holder) {
-  const placement::MemberRef member = board.participants().find(holder.id);
-  if (member == nullptr || member->live() == nullptr) return "is absent";
-  if (!matches(holder, member->as_holder(), board.definition().strictness)) return "runs with another storage";
-  return member->standing() == placement::Standing::Leaving ? "is stopping" : "has failed and needs a reset";
-}
-
-std::string waiting_text(const placement::Board& board, const std::optional<placement::Holders>& holders) {
+// Returns the empty text for a partition that does not wait.
+std::string waiting_text(const placement::Board& board, const placement::Partition& partition,
+                         const placement::Scene& scene) {
+  const std::optional<placement::Holders>& holders = scene.holders;
+  if (!scene.comparison.obstacle.empty() || !waits_for_holders(board, partition, scene))
+    return scene.comparison.obstacle;
   if (!holders) return "the record of its holders is missing or unreadable: put the value back, or accept the loss";
   std::vector<std::string> causes;
   causes.reserve(holders->current.size());
   for (const placement::Holder& holder : holders->current) {
-    causes.push_back(fmt::format("{} {}", holder.id, hindrance_of(board, holder)));
+    causes.push_back(fmt::format("{} {}", holder.id, hindrance_of(holder, board.participants(), board.definition())));
   }
   return fmt::format("no holder can serve ({}): bring a holder back, or {}", fmt::join(causes, ", "),
                      board.definition().is_strict() ? "accept the loss of data" : "wait for the end of the delay");
 }
 
+std::string skipped_text(const placement::Scene& scene) {
+  if (!scene.holders || !scene.holders->versions) return {};
+  std::vector<std::string> ids;
+  for (const placement::SkippedHolder& each : scene.holders->versions->skipped) {
+    if (!each.newer) ids.push_back(each.holder.id);
+  }
+  if (ids.empty()) return {};
+  return fmt::format("{}, so acknowledged writes may be missing: bring the holders back, or accept the loss of data",
+                     fmt::join(ids, ", "));
+}
+
+// One kind of problem, over all partitions.
+struct PartitionProblem {
+  void add(placement::PartitionId partition, const std::string& its_text) {
+    if (its_text.empty()) return;
+    ++count;
+    if (count > 1) return;
+    first = partition;
+    text = its_text;
+  }
+
+  std::string_view verb;
+  size_t count = 0;
+  placement::PartitionId first = 0;
+  std::string text{};
+};
+
 }  // namespace
 
 DataStatus::Partition partition_data_status(const placement::Board& board, placement::PartitionId partition) {
-  const placement::Partition& entry = board.partitions()[partition];
-  const std::optional<placement::Holders> holders = track_holders(entry, board.definition());
-  const placement::Holders record = holders.value_or(placement::Holders{.epoch = 1});
+  const placement::Board::Entry& entry = board.partitions()[partition];
+  const placement::Scene scene = board.scene_of(entry);
+  const placement::Holders record = scene.holders.value_or(placement::Holders{.epoch = 1});
   std::vector<placement::LocatedHolder> located;
   located.reserve(record.current.size());
   for (const placement::Holder& holder : record.current) located.push_back(locate_holder(board, entry, holder));
-  return {.data = partition_data(record, located),
-          .waiting = waits_for_holder(board, entry, holders) ? waiting_text(board, holders) : ""};
+  return {.data = partition_data(record, located), .waiting = waiting_text(board, entry, scene)};
 }
 
-std::optional<std::string> waiting_problem(const placement::Board& board) {
-  if (!board.definition().is_strict()) return {};
-  std::vector<placement::PartitionId> waiting;
+DataSummary summarize_data(const placement::Board& board) {
+  DataSummary summary;
+  if (!board.definition().is_strict()) return summary;
+  PartitionProblem waiting{"waits, because"};
+  PartitionProblem skipping{"has used its timeout and goes on without"};
+  PartitionProblem unreadable{"gets no version from"};
   for (placement::PartitionId partition = 0; partition < board.partitions().size(); ++partition) {
-    const placement::Partition& entry = board.partitions()[partition];
-    if (waits_for_holder(board, entry, track_holders(entry, board.definition()))) waiting.push_back(partition);
+    const placement::Board::Entry& entry = board.partitions()[partition];
+    const placement::Scene scene = board.scene_of(entry);
+    waiting.add(partition, waiting_text(board, entry, scene));
+    skipping.add(partition, skipped_text(scene));
+    std::string error;
+    for (const placement::InquiryKey& key : entry.inquiries) {
+      if (!key.inquiry.error.empty()) error = key.member->id + ": " + key.inquiry.error;
+      if (!key.inquiry.version && key.inquiry.error.empty()) summary.awaits_answers = true;
+    }
+    unreadable.add(partition, error);
   }
-  if (waiting.empty()) return {};
-  return fmt::format("partition {} ({} in all) waits, because {}", waiting.front(), waiting.size(),
-                     partition_data_status(board, waiting.front()).waiting);
+  for (const PartitionProblem& each : {waiting, skipping, unreadable}) {
+    if (each.count == 0) continue;
+    summary.problems.push_back(
+        fmt::format("partition {} ({} in all) {} {}", each.first, each.count, each.verb, each.text));
+  }
+  return summary;
 }
 
 }  // namespace witan::library

@@ -84,7 +84,28 @@ class ParticipantRun {
             .on_model = on_model,
             .on_notice = on_notice,
             .on_end = [this](Result<> result) { executor_.end(std::move(result)); },
-            .on_start = on_start};
+            .on_start = on_start,
+            .read_version = version_reader()};
+  }
+
+  placement::VersionReader version_reader() {
+    if (!state_.read_version) return nullptr;
+    return [this](placement::PartitionId partition, Function<void(Result<placement::Version>)> done) {
+      threads_.run([this, partition, done = std::move(done)]() mutable {
+        tell([version = read_version(partition), done = std::move(done)](placement::Participant&) mutable {
+          done(version);
+        });
+      });
+    };
+  }
+
+  Result<placement::Version> read_version(placement::PartitionId partition) const {
+    if (auto refused = session().engine().refusal()) return *std::move(refused);
+    Result<DataVersion> version;
+    const auto thrown = exception_of([&] { version = state_.read_version(static_cast<int>(partition)); });
+    if (thrown) return fail(Code::Unknown, "the function threw: " + *thrown);
+    if (!version) return version.error();
+    return placement::Version{version->token, version->sequence};
   }
 
   // The holding needs no audit of its key, because the participant has one.
@@ -146,6 +167,7 @@ Result<> run_participant(ParticipantState& state, const std::stop_token& stop, c
   placement::Profile profile =
       TRY(placement_profile({given.id, given.zone, given.address, given.weight, given.capacity, given.tags}));
   if (data) profile.storage = data->storage;
+  profile.capacities = state.capacities;
   TRY(placement::check(profile));
   placement::ParticipantOptions options{.id = given.id,
                                         .profile = std::move(profile),
@@ -179,8 +201,7 @@ Participant::Participant(const Session& session, const std::string& name, Partic
 
 Participant Participant::with_start_notice(std::function<void()> on_start) const {
   Participant participant = *this;
-  participant.state_ = std::make_shared<library::ParticipantState>(*state_);
-  participant.state_->on_start = std::move(on_start);
+  library::ParticipantState::detach(participant).on_start = std::move(on_start);
   return participant;
 }
 

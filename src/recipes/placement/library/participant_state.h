@@ -12,6 +12,7 @@
 #include "recipes/placement/library/conversions.h"
 #include "recipes/placement/library/gate.h"
 #include "recipes/placement/replicas.h"
+#include "witan/data_versions.h"
 #include "witan/participant.h"
 
 namespace witan::library {
@@ -33,6 +34,11 @@ class ParticipantState {
   static DataTransition with_data(Transition transition, std::shared_ptr<const TransitionData> data) {
     return {std::move(transition), std::move(data)};
   }
+  // Gives the handle a copy of its state, so that a change of the last three fields leaves other handles alone.
+  static ParticipantState& detach(Participant& participant) {
+    participant.state_ = std::make_shared<ParticipantState>(*participant.state_);
+    return *participant.state_;
+  }
   // As Participant::enter().
   Result<Role> enter(int partition, std::string_view state) const;
 
@@ -41,7 +47,9 @@ class ParticipantState {
   const ParticipantOptions options;
   const std::shared_ptr<PartitionGate> gate = std::make_shared<PartitionGate>();
   const std::shared_ptr<std::atomic<bool>> runs = std::make_shared<std::atomic<bool>>(false);
-  std::function<void()> on_start;  // may be empty; differs between the copies that with_start_notice() makes
+  std::function<void()> on_start;  // may be empty
+  DataVersionReader read_version;  // likewise
+  placement::NamedAmounts capacities;
 };
 
 }  // namespace witan::library

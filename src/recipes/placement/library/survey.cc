@@ -1,6 +1,7 @@
 #include "recipes/placement/library/survey.h"
 
 #include <algorithm>
+#include <iterator>
 #include <tuple>
 #include <utility>
 
@@ -60,6 +61,11 @@ PlacementStatus::Member member_status(const placement::Member& member) {
 
 }  // namespace
 
+Result<client::TxnResponse> run_placement_txn(Engine& engine, const client::TxnRequest& request) {
+  return engine.wait<client::TxnResponse>(
+      [&](client::Api& api, Done<client::TxnResponse> done) { api.txn(request, engine.timeout(), std::move(done)); });
+}
+
 Result<StoredDefinition> read_definition(Engine& engine, const placement::Keys& keys) {
   const client::RangeResponse response = TRY(read_range(engine, {.key = keys.definition()}));
   if (response.kvs.empty()) return placement::no_such_placement(keys);
@@ -74,6 +80,8 @@ Result<placement::Definition> next_definition(const placement::Definition& prese
   if (definition.strictness != present.strictness) {
     return fail(Code::Invalid, "whether a placement is strict cannot change: create another placement");
   }
+  definition.extensions = present.extensions;
+  TRY(placement::check(definition));
   if (definition.continues(present)) return definition;
   return fail(Code::Invalid,
               "the partitions and the state model of a placement cannot change: create another placement");
@@ -114,8 +122,12 @@ void PlacementSurvey::add(client::KeyValue kv) {
   if (put.kv.lease == 0 && (kind == Kind::Live || kind == Kind::Slot || kind == Kind::Controller)) {
     note(put.kv.key, "has no lease, so it outlives its program: delete it");
   }
-  if (kind != Kind::Controller || (controller_ && controller_created_ < put.kv.create_revision)) return;
-  controller_ = placement::decode<placement::ControllerRecord>(put.kv.value).value_or(placement::ControllerRecord{"?"});
+  if (kind != Kind::Controller) return;
+  const auto record =
+      placement::decode<placement::ControllerRecord>(put.kv.value).value_or(placement::ControllerRecord{"?"});
+  if (!record.knows_extensions) old_controllers_.push_back(record.name);
+  if (controller_ && controller_created_ < put.kv.create_revision) return;
+  controller_ = record;
   controller_created_ = put.kv.create_revision;
 }
 
@@ -158,6 +170,36 @@ void PlacementSurvey::add_preference_problem(std::vector<std::string>& problems)
                   first - all.begin(), std::ranges::count_if(all, is_short), stored_.definition.replicas));
 }
 
+std::vector<std::string> PlacementSurvey::unfit_programs(const placement::Extensions& extensions) const {
+  constexpr std::string_view kOld = "has a library that knows no versions and no weights: upgrade it, or stop it";
+  std::vector<std::string> unfit;
+  if (extensions == placement::Extensions()) return unfit;
+  for (const auto& [id, member] : board_.participants().members()) {
+    for (const auto& [created, registration] : member->registrations) {
+      if (!registration.profile.knows_extensions) {
+        unfit.push_back(fmt::format("the participant {} {}", id, kOld));
+      } else if (extensions.compares_versions && !registration.profile.reports_versions) {
+        unfit.push_back(
+            fmt::format("the participant {} reports no versions: restart it with a reader of versions", id));
+      }
+    }
+  }
+  for (const std::string& name : old_controllers_) unfit.push_back(fmt::format("the controller {} {}", name, kOld));
+  return unfit;
+}
+
+void PlacementSurvey::add_capacity_problem(std::vector<std::string>& problems) const {
+  const std::vector<placement::Dimension>& dimensions = board_.definition().extensions.dimensions;
+  for (const auto& [id, member] : board_.participants().members()) {
+    if (dimensions.empty() || member->live() == nullptr) continue;
+    for (const auto& [name, capacity] : member->profile()->capacities) {
+      if (std::ranges::count(dimensions, name, &placement::Dimension::name) > 0) continue;
+      return problems.push_back(
+          fmt::format("the capacity of {} in {} is ignored, because there is no such dimension", id, name));
+    }
+  }
+}
+
 PlacementStatus PlacementSurvey::status() {
   const placement::Definition& definition = stored_.definition;
   PlacementStatus status{
@@ -175,11 +217,15 @@ PlacementStatus PlacementSurvey::status() {
   if (records_holders && std::ranges::any_of(board_.partitions(), &placement::Board::Entry::holders_due)) {
     status.settled = false;
   }
-  if (const std::optional<std::string> waiting = waiting_problem(board_)) status.problems.push_back(*waiting);
+  DataSummary data = summarize_data(board_);
+  if (data.awaits_answers) status.settled = false;
+  status.problems = std::move(data.problems);
+  std::ranges::move(unfit_programs(definition.extensions), std::back_inserter(status.problems));
   if (controller_) status.controller = controller_->name;
   if (controller_ && !controller_->problem.empty()) status.problems.push_back(controller_->problem);
   if (!plan.problem.empty()) status.problems.push_back(plan.problem);
   add_preference_problem(status.problems);
+  add_capacity_problem(status.problems);
   status.problems.insert(status.problems.end(), problems_.begin(), problems_.end());
   for (const auto& [id, member] : board_.participants().members()) {
     if (member->profile() != nullptr || member->drain) status.participants.push_back(member_status(*member));
@@ -236,6 +282,7 @@ Result<PlacementPlan> PlacementSurvey::plan(const PlanQuery& query) {
   });
   if (!next.problem.empty()) made.problems.push_back(next.problem);
   add_preference_problem(made.problems);
+  add_capacity_problem(made.problems);
   return made;
 }
 

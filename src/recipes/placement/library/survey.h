@@ -23,6 +23,7 @@ struct StoredDefinition {
   client::Revision read_at = 0;
 };
 
+Result<client::TxnResponse> run_placement_txn(Engine& engine, const client::TxnRequest& request);
 // Errors: NotFound; Corrupt; those of the servers.
 Result<StoredDefinition> read_definition(Engine& engine, const placement::Keys& keys);
 
@@ -35,11 +36,15 @@ class PlacementSurvey {
   PlacementSurvey(placement::Keys keys, StoredDefinition stored);
 
   const placement::Board& board() const { return board_; }
+  placement::Board& board() { return board_; }
   client::Revision revision() const { return stored_.read_at; }
   // Errors: NotFound if no key names the id.
   Result<const placement::Member*> member(const std::string& id) const;
   // The input of the planner if the definition were `definition`.
   placement::PlanJob job_for(const placement::Definition& definition);
+
+  // Describes the running programs that cannot obey the extensions, each with the remedy.
+  std::vector<std::string> unfit_programs(const placement::Extensions& extensions) const;
 
   // Each of these functions may be called once.
   PlacementStatus status();
@@ -49,6 +54,8 @@ class PlacementSurvey {
   void add(client::KeyValue kv);
   void note(const std::string& key, const std::string& problem);
   void add_preference_problem(std::vector<std::string>& problems) const;
+  // Names the first capacity of a participant that belongs to no dimension, which is usually a typing error.
+  void add_capacity_problem(std::vector<std::string>& problems) const;
   void add_preference_moves(std::vector<PlacementPlan::Move>& moves) const;
 
   const placement::Keys keys_;
@@ -57,6 +64,7 @@ class PlacementSurvey {
   bool records_are_current_ = true;  // of the participants
   std::optional<placement::ControllerRecord> controller_;
   client::Revision controller_created_ = 0;
+  std::vector<std::string> old_controllers_;  // the names of the candidates that know no extensions
   std::vector<std::string> problems_;
   size_t more_problems_ = 0;
 };

@@ -59,6 +59,7 @@ class MoveFinder {
       const Host& host = input_.hosts[*move.from];
       return fmt::format("{} shares the zone {} with another replica", host.id, host.zone);
     }
+    if (move.to && !input_.dimensions.empty()) return "evens the utilisation";
     return move.to ? "evens the replicas" : "makes room for another partition";
   }
 

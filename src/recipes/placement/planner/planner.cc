@@ -14,6 +14,7 @@
 #include "foundation/base/rng.h"
 #include "recipes/placement/planner/primary_choice.h"
 #include "recipes/placement/planner/replica_choice.h"
+#include "recipes/placement/planner/weighted_planner.h"
 
 namespace witan::placement {
 namespace {
@@ -75,10 +76,18 @@ std::string describe_unplaced(const PlanInput& input, size_t unplaced) {
   }
   std::vector<std::string> causes;
   if (fit < input.replicas) causes.push_back(lack_of_hosts(input, live, fit));
-  if (wanted - unplaced < input.present.partitions() * std::min(fit, input.replicas)) {
+  if (input.dimensions.empty() && wanted - unplaced < input.present.partitions() * std::min(fit, input.replicas)) {
     causes.push_back(lack_of_capacity(input, wanted - unplaced));
   }
+  if (causes.empty()) return {};
   return fmt::format("cannot place {} of {} replicas: {}", unplaced, wanted, fmt::join(causes, ". Also, "));
+}
+
+Layout plan_by_number(const PlanInput& input) {
+  Rng rng = tie_breaker(input);
+  Layout layout = planner::choose_replicas(input, rng);
+  if (input.has_primary) planner::choose_primaries(input, layout, rng);
+  return layout;
 }
 
 }  // namespace
@@ -92,13 +101,17 @@ const std::string* missing_tag(const PlanInput& input, const Host& host) {
 
 Plan plan(const PlanInput& input) {
   CHECK(input.replicas >= 1 && input.replicas <= 16, "cannot plan {} replicas", input.replicas);
-  Rng rng = tie_breaker(input);
-  Plan result{.layout = planner::choose_replicas(input, rng), .unplaced = 0, .problem = {}};
-  if (input.has_primary) planner::choose_primaries(input, result.layout, rng);
+  const bool has_weights = !input.dimensions.empty();
+  Plan result{
+      .layout = has_weights ? planner::plan_by_weight(input) : plan_by_number(input), .unplaced = 0, .problem = {}};
   for (size_t partition = 0; partition < result.layout.partitions(); ++partition) {
     result.unplaced += input.replicas - result.layout.row(partition).size();
   }
   if (result.unplaced > 0) result.problem = describe_unplaced(input, result.unplaced);
+  if (!has_weights) return result;
+  for (const std::string& problem : planner::weight_problems(input, result.layout)) {
+    result.problem += (result.problem.empty() ? "" : ". Also, ") + problem;
+  }
   return result;
 }
 

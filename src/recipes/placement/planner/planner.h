@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "recipes/placement/layout.h"
+#include "recipes/placement/weights.h"
 
 namespace witan::placement {
 
@@ -21,6 +22,14 @@ struct Host {
   uint32_t capacity = kUnlimited;
   std::vector<std::string> tags{};
   bool gone = false;  // gets no replica; listed only so that a move can name its source
+  // With dimensions, which replace `weight`:
+  Amounts capacities{};
+  Amounts reserved{};  // by the partitions that the planner does not see
+};
+
+struct RowWeights {
+  PartitionId partition = 0;  // the number that messages use
+  Amounts amounts{};          // of each replica
 };
 
 struct PlanInput {
@@ -32,6 +41,9 @@ struct PlanInput {
   std::vector<Host> hosts{};        // by id
   // Has the number of partitions, which may be 0. A row has no host twice, and can be longer than `replicas`.
   Layout present{};
+  std::vector<Dimension> dimensions{};  // if there are any, weighted_planner.h describes the plan
+  int64_t tolerance_percent = 0;
+  std::vector<RowWeights> weights{};  // with dimensions: for each row
 };
 
 struct Plan {

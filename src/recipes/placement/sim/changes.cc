@@ -66,6 +66,10 @@ stored::Holders holder_names(placement::PartitionId partition, const placement::
   stored::Holders names{partition};
   for (const placement::Holder& each : record.current) names.current.insert(each.id + each.storage);
   for (const placement::FormerHolder& each : record.former) names.former.insert(each.holder.id + each.holder.storage);
+  names.epoch = record.epoch;
+  if (!record.versions) return names;
+  names.confirmed = record.versions->confirmed;
+  names.timeouts = record.versions->timeouts;
   return names;
 }
 
@@ -88,6 +92,8 @@ std::optional<stored::Change> stored_change(const RecordedPlacement& recorded, c
     }
     case Kind::Holders: return holder_names(key.partition, record_after<placement::Holders>(change));
     case Kind::Preference:
+    case Kind::Weights:
+    case Kind::Inquiry:
     case Kind::Member: return {};
     case Kind::Foreign: break;
   }

@@ -29,6 +29,9 @@ class PlacementClient final : public Workload {
     if (scene.zones > 0) profile_.zone = fmt::format("z{}", rng_.below(scene.zones));
     profile_.weight = rng_.between(1, scene.most_weight);
     recorded_.hosts.push_back({.id = name_, .zone = profile_.zone, .weight = static_cast<uint32_t>(profile_.weight)});
+    const std::vector<placement::Dimension>& dimensions = scene.definition.extensions.dimensions;
+    if (!dimensions.empty()) profile_.capacities[dimensions[0].name] = dimensions[0].capacity * profile_.weight;
+    recorded_.hosts.back().capacities = capacities_of(profile_.capacities, dimensions);
   }
 
   void set_members(const std::vector<const Member*>& members) override {
@@ -59,7 +62,10 @@ class PlacementClient final : public Workload {
   void supervise() {
     if (recorded_.phase == Phase::Ended) return session_.reset();
     const bool disturbs = !recorded_.calm && rng_.chance(recorded_.scene.restarts, 1000);
-    if (program_ && disturbs && rng_.chance(1, 2)) {
+    const bool lost_power = participates_ && power_failures_ != recorded_.power_failures && !recorded_.calm;
+    power_failures_ = recorded_.power_failures;
+    if (gets_old_disks() && program_ && rng_.chance(1, 10)) old_disk_ = recorded_.disks.at(name_);
+    if (program_ && (lost_power || (disturbs && rng_.chance(1, 2)))) {
       crash();
     } else if (program_ && program_->has_ended()) {
       end_program();
@@ -90,7 +96,19 @@ class PlacementClient final : public Workload {
     returns_ = now() + milliseconds(rng_.between(0, rng_.chance(1, 2) ? 500 : 8000));
   }
 
-  // Keeps the participant's disk, or replaces the disk by an empty one.
+  bool gets_old_disks() const { return position_ == 2 && recorded_.scene.old_disks > 0 && !recorded_.calm; }
+
+  // The fencing tokens stay. The primaries of this world write long after the end of their roles, and no placement can
+  // stop such a write at a disk that has forgotten the later primary.
+  void put_back_old_copy(ShardDisk& disk) {
+    ++recorded_.counts["fault: placement disk from an older copy"];
+    for (auto& [partition, file] : disk.files) {
+      file.writes = old_disk_.files[partition].writes;
+      file.version = old_disk_.files[partition].version;
+    }
+  }
+
+  // Keeps the participant's disk, or replaces the disk by an empty one or by an older copy.
   void mount_disk() {
     ShardDisk& disk = recorded_.disks[name_];
     const bool is_lost = !disk.identity.empty() && !recorded_.calm && rng_.chance(recorded_.scene.lost_disks, 100);
@@ -98,6 +116,8 @@ class PlacementClient final : public Workload {
     if (is_lost || disk.identity.empty()) {
       disk = {.identity = fmt::format("@{}", ++recorded_.counts["placement: disks"])};
     }
+    const bool has_old_copy = gets_old_disks() && old_disk_.identity == disk.identity;
+    if (has_old_copy && rng_.chance(recorded_.scene.old_disks, 100)) put_back_old_copy(disk);
     profile_.storage = disk.identity;
   }
 
@@ -124,7 +144,9 @@ class PlacementClient final : public Workload {
   bool participates_ = false;
   placement::Profile profile_;
   std::vector<env::Address> endpoints_;
-  Instant returns_;  // the earliest start of the next program
+  ShardDisk old_disk_;
+  uint64_t power_failures_ = 0;  // that this process has obeyed
+  Instant returns_;              // the earliest start of the next program
   std::optional<client::Api> api_;
   std::optional<PlacementOperator> operator_;
   std::optional<client::Session> session_;

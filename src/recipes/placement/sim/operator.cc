@@ -41,6 +41,12 @@ void PlacementOperator::read() {
 
 void PlacementOperator::act(const Snapshot& keys) {
   const PlacementScene& scene = recorded_.scene;
+  if (scene.power_failures > 0 && rng_.chance(scene.power_failures, 100)) {
+    recorded_.power_failures = ++recorded_.counts["fault: placement power failure"];
+  }
+  if (scene.definition.extensions.has_weights() && rng_.chance(1, 3)) {
+    weigh(keys, static_cast<placement::PartitionId>(rng_.below(recorded_.data.size())));
+  }
   if (scene.has_rogue) give_rogue_order(keys);
   if (rng_.chance(scene.deposals, 100)) depose(keys);
   if (rng_.chance(1, 3)) reset(keys);
@@ -57,13 +63,19 @@ void PlacementOperator::act(const Snapshot& keys) {
   if (definition.maintenance || rng_.chance(1, 2)) {
     definition.maintenance = !definition.maintenance;
   } else {
-    draw_replicas(definition, rng_);
+    draw_replicas(scene, definition, rng_);
   }
   define(keys, definition);
 }
 
 void PlacementOperator::repair(const Snapshot& keys) {
   drainers_.clear();
+  for (const auto& [key, kv] : keys) {
+    const placement::ParsedKey parsed = recorded_.keys.parse(key);
+    const bool is_weights = parsed.kind == placement::ParsedKey::Kind::Weights;
+    if (is_weights && kv.value.contains(std::to_string(RecordedPlacement::kImpossibleWeight)))
+      weigh(keys, parsed.partition);
+  }
   for (const placement::Host& host : recorded_.hosts) enable(keys, host.id);
   reset(keys);
   auto definition = placement::decode<placement::Definition>(keys.at(recorded_.keys.definition()).value).value();
@@ -112,15 +124,37 @@ void PlacementOperator::reset(const Snapshot& keys) {
   }
 }
 
+void PlacementOperator::weigh(const Snapshot& keys, placement::PartitionId partition) {
+  placement::WeightRecord record{{{"cpu", rng_.between(0, 60)}, {"disk", rng_.between(0, 60)}}};
+  if (!recorded_.calm && rng_.chance(1, 8)) record.weights["disk"] = RecordedPlacement::kImpossibleWeight;
+  const std::string key = recorded_.keys.weights(partition);
+  client::Write write;
+  write.require(key, client::Condition::Kind::ModifiedAt, modified_at(keys, key)).put(key, encode(record));
+  commit(std::move(write), "placement: weights changed");
+}
+
+bool PlacementOperator::needs_operator(const placement::Scene& scene) const {
+  const auto has_disk = [this](const placement::Holder& each) {
+    return recorded_.disks.at(each.id).identity == each.storage;
+  };
+  const placement::Holders& holders = scene.holders.value();
+  if (!holders.versions) return std::ranges::none_of(holders.current, has_disk);
+  if (scene.comparison.state == placement::Comparison::State::Stopped) return true;
+  // The old copy of a disk can lack a write that no other holder has got, but that has won the last comparison.
+  if (scene.comparison.state == placement::Comparison::State::Waiting &&
+      scene.comparison.available.size() == holders.current.size())
+    return true;
+  return !std::ranges::all_of(holders.current, has_disk) ||
+         !std::ranges::all_of(holders.versions->skipped, has_disk, &placement::SkippedHolder::holder);
+}
+
 void PlacementOperator::accept_losses(const Snapshot& keys, placement::Revision revision) {
   placement::Board board(recorded_.keys, recorded_.scene.definition);
   for (const auto& [key, kv] : keys) {
     // The board rejects some orders of the rogue controller.
     [[maybe_unused]] const Result<> applied = board.apply({.kv = kv, .prev_kv = {}});
   }
-  const auto has_disk = [this](const placement::Holder& each) {
-    return recorded_.disks.at(each.id).identity == each.storage;
-  };
+  board.review(Instant());
   const auto count = [this](const Result<client::TxnResponse>& response) {
     if (response && response->succeeded) ++recorded_.counts["placement: losses accepted"];
   };
@@ -128,7 +162,13 @@ void PlacementOperator::accept_losses(const Snapshot& keys, placement::Revision 
     std::optional<client::TxnRequest> request = loss_acceptance(board, recorded_.keys, partition, revision);
     if (!request) continue;
     const bool is_impatient = !recorded_.calm && rng_.chance(1, 100);
-    if (!is_impatient && std::ranges::any_of(board.partitions()[partition].holders.value().current, has_disk)) continue;
+    const placement::Scene scene = board.scene_of(board.partitions()[partition]);
+    if (!is_impatient && !needs_operator(scene)) continue;
+    if (scene.comparison.state == placement::Comparison::State::Stopped) {
+      ++recorded_.counts["path: placement stopped for newer data"];
+      auto other_choice = return_to_holder(board, recorded_.keys, partition, any_id());
+      if (other_choice) request = std::move(other_choice);
+    }
     request->success.push_back({client::PutRequest{.key = std::string(RecordedPlacement::kOperatorMark)}});
     api_.txn(*request, kPlacementCallTimeout, guard_.wrap(count));
   }

@@ -13,6 +13,7 @@
 #include "foundation/base/guard.h"
 #include "foundation/base/rng.h"
 #include "recipes/placement/drain.h"
+#include "recipes/placement/scene.h"
 #include "recipes/placement/sim/recorded.h"
 
 namespace witan::sim {
@@ -33,8 +34,12 @@ class PlacementOperator {
   void drain(const std::string& id);
   void enable(const Snapshot& keys, const std::string& id);
   void reset(const Snapshot& keys);
-  // Gives up the holders whose disks are all lost, and rarely those of another partition that waits.
+  // Gives up holders where needs_operator(), and rarely those of another partition that waits.
   void accept_losses(const Snapshot& keys, placement::Revision revision);
+  // Whether the partition cannot continue without an operator.
+  bool needs_operator(const placement::Scene& scene) const;
+  // Changes the weights of a partition. Some weights fit nowhere until the faults end.
+  void weigh(const Snapshot& keys, placement::PartitionId partition);
   void depose(const Snapshot& keys);
   void give_rogue_order(const Snapshot& keys);
   void order(const Snapshot& keys, const client::KeyValue& report, const placement::Order& order, const char* what);

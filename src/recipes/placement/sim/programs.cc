@@ -86,7 +86,19 @@ placement::Participant::Handlers SimulatedParticipant::handlers() {
           .controller = controller_handlers(),
           .on_model = [](const placement::Model&) {},
           .on_notice = [this](const std::string&) { ++recorded_.counts["placement: notices"]; },
-          .on_end = [this](const Result<>& result) { on_end(result); }};
+          .on_end = [this](const Result<>& result) { on_end(result); },
+          .read_version = version_reader()};
+}
+
+placement::VersionReader SimulatedParticipant::version_reader() {
+  if (!recorded_.scene.definition.extensions.compares_versions) return nullptr;
+  return [this](placement::PartitionId partition, Function<void(Result<placement::Version>)> done) {
+    ++recorded_.counts["placement: versions read"];
+    const auto is_bad = [this] { return !recorded_.calm && rng_.chance(recorded_.scene.bad_handlers, 200); };
+    Result<placement::Version> version = recorded_.disks.at(process_).files[partition].version;
+    if (is_bad()) version = fail(Code::Io, "no luck");
+    after(milliseconds(is_bad() ? 9000 : 10), [version, done = std::move(done)]() mutable { done(version); });
+  };
 }
 
 void SimulatedParticipant::on_role(const placement::RoleGrant& role) {

@@ -78,6 +78,8 @@ class SimulatedParticipant final : public PlacementProgram {
   void write_with(const placement::RoleGrant& role, int times);
   void on_hop(const placement::Hop& hop);
   void finish(const placement::Hop& hop, size_t index, Instant began);
+  // Null unless the placement compares versions. The reads fail and hang as often as the handlers.
+  placement::VersionReader version_reader();
   void on_end(const Result<>& result);
 
   const std::string name_;

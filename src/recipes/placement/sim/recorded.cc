@@ -78,23 +78,26 @@ std::string RecordedPlacement::unconverged(const verify::Truth& truth) const {
   for (const verify::KeyVersion& kv : placement_keys(keys, truth)) {
     const auto holds = [&](const auto& program) { return program.second->holds(kv.version.lease); };
     if (kv.version.lease != 0 && std::ranges::none_of(programs, holds)) return kv.key + " belongs to no program";
+    const bool is_weights = keys.parse(kv.key).kind == placement::ParsedKey::Kind::Weights;
+    if (is_weights && now() < truth.when(kv.version.mod_revision) + kStillness) return "weights have just changed";
+    if (is_weights && kv.version.value.contains(std::to_string(kImpossibleWeight))) return "a weight does not fit";
     registrations += kv.key.starts_with(keys.lives()) ? 1 : 0;
   }
   if (registrations != hosts.size()) return fmt::format("{} of {} participants run", registrations, hosts.size());
   const std::string missing = store_->unconverged();
-  return !missing.empty() || is_planned() ? missing : "the planner would move replicas";
+  return !missing.empty() || is_planned(truth) ? missing : "the planner would move replicas";
 }
 
 void RecordedPlacement::record_final_copies() {
   for (placement::PartitionId partition = 0; partition < data.size(); ++partition) {
     for (const std::string& id : store_->owners()[partition]) {
-      data[partition].copies.push_back({id, replayed_ + 1, disks.at(id).files[partition].writes});
+      data[partition].copies.push_back({id, replayed_ + 1, disks.at(id).files[partition].writes, true});
     }
   }
 }
 
 // Requires that all owners are participants.
-bool RecordedPlacement::is_planned() const {
+bool RecordedPlacement::is_planned(const verify::Truth& truth) const {
   const std::vector<std::vector<std::string>>& owners = store_->owners();
   const size_t replicas = store_->replicas();
   placement::PlanInput input{.replicas = replicas,
@@ -108,6 +111,16 @@ bool RecordedPlacement::is_planned() const {
       input.present.add(partition, static_cast<placement::HostIndex>(host - hosts.begin()));
     }
   }
+  const placement::Extensions& extensions = scene.definition.extensions;
+  input.dimensions = extensions.dimensions;
+  input.tolerance_percent = extensions.tolerance_percent;
+  input.weights.resize(owners.size(), {.amounts = weights_of({}, input.dimensions)});
+  for (const verify::KeyVersion& kv : placement_keys(keys, truth)) {
+    const placement::ParsedKey key = keys.parse(kv.key);
+    if (key.kind != placement::ParsedKey::Kind::Weights) continue;
+    const auto record = placement::decode<placement::WeightRecord>(kv.version.value).value();
+    input.weights[key.partition].amounts = weights_of(record.weights, input.dimensions);
+  }
   return placement::plan(input).layout == input.present;
 }
 
@@ -120,6 +133,7 @@ std::vector<verify::Violation> RecordedPlacement::check(const verify::Truth& tru
   std::vector<verify::PartitionWrites> writes = data;
   for (placement::PartitionId each = 0; each < writes.size(); ++each) {
     writes[each].accepted_losses = store.accepted_losses(each);
+    writes[each].timeouts = store.timeouts(each);
   }
   std::ranges::move(verify::check_placement_data(writes), std::back_inserter(all));
   return all;

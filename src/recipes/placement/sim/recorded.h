@@ -30,6 +30,7 @@ struct ShardDisk {
   struct File {
     std::set<uint64_t> writes;
     placement::Revision token = 0;  // the highest one so far
+    placement::Version version{};   // of the last write
   };
   std::string identity{};
   std::map<placement::PartitionId, File> files{};
@@ -39,6 +40,7 @@ class RecordedPlacement final : public RecipeHistory {
  public:
   // Each transaction with an order or an accepted loss of the operator writes this key, too.
   static constexpr std::string_view kOperatorMark = "library/operator";
+  static constexpr int64_t kImpossibleWeight = 9999;  // above each capacity
 
   // Must be called first. `scheduler` must outlive this object.
   void begin(const Scheduler& scheduler, PlacementScene drawn);
@@ -68,9 +70,10 @@ class RecordedPlacement final : public RecipeHistory {
   std::map<std::string, Shards*> shards;      // that run now, by participant
   std::vector<verify::PartitionWrites> data;  // by partition; without the accepted losses
 
-  Instant plans_until;   // all calls of the planner so far have returned by this time
-  bool created = false;  // the definition exists
-  bool calm = false;     // the faults have ended, and the handlers are quick
+  uint64_t power_failures = 0;  // each one ends the programs of all participants
+  Instant plans_until;          // all calls of the planner so far have returned by this time
+  bool created = false;         // the definition exists
+  bool calm = false;            // the faults have ended, and the handlers are quick
   enum class Phase : uint8_t {
     Running,
     Stopping,  // the placement has converged and stood still. The programs end in order, but their sessions stay
@@ -84,7 +87,7 @@ class RecordedPlacement final : public RecipeHistory {
   };
 
   std::string unconverged(const verify::Truth& truth) const;
-  bool is_planned() const;
+  bool is_planned(const verify::Truth& truth) const;
   // Records the data of all replicas of the converged placement, which are its holders.
   void record_final_copies();
 

@@ -41,12 +41,32 @@ placement::Model draw_strict_model(Rng& rng) {
   return placement::Model::make({{"primary", 1}, {"replica"}, {"copying"}, {"offline"}}, transitions).value();
 }
 
+// Half of the strict placements compare versions, and a third of all placements have weights.
+void draw_extensions(PlacementScene& scene, Rng rng) {
+  placement::Extensions& extensions = scene.definition.extensions;
+  if (scene.definition.is_strict() && rng.chance(1, 2)) {
+    extensions.compares_versions = true;
+    extensions.holder_timeout = milliseconds(rng.chance(1, 2) ? 0 : rng.between(100, 3000));
+    scene.old_disks = rng.chance(1, 4) ? 0 : 70;
+    scene.power_failures = rng.below(8);
+    draw_replicas(scene, scene.definition, rng);
+  }
+  if (!rng.chance(1, 3)) return;
+  // All weights fit after the faults: a participant has room for 16 partitions with the weight 60.
+  extensions.dimensions = {{"cpu", 5, 1000}, {"disk", 5, 1000}};
+  extensions.tolerance_percent = rng.between(1, 20);
+}
+
 }  // namespace
 
-void draw_replicas(placement::Definition& definition, Rng& rng) {
+void draw_replicas(const PlacementScene& scene, placement::Definition& definition, Rng& rng) {
   definition.replicas = rng.between(1, std::min<int64_t>(static_cast<int64_t>(definition.model.most_replicas()), 4));
   definition.min_replicas = rng.chance(2, 3) ? 0 : rng.between(1, definition.replicas);
   if (definition.is_strict()) definition.min_holders = rng.between(1, std::min<int64_t>(definition.replicas, 2));
+  if (scene.old_disks == 0) return;
+  // Only one participant gets old disks, so each write is also on a disk that stays whole.
+  definition.min_holders = 2;
+  definition.replicas = std::max<int64_t>(definition.replicas, 2);
 }
 
 PlacementScene draw_scene(Rng& rng) {
@@ -79,7 +99,8 @@ PlacementScene draw_scene(Rng& rng) {
     scene.definition.strictness = placement::Strictness::Strict;
     scene.definition.model = draw_strict_model(rng);
   }
-  draw_replicas(scene.definition, rng);
+  draw_replicas(scene, scene.definition, rng);
+  draw_extensions(scene, rng.fork("extensions"));
   return scene;
 }
 

@@ -27,10 +27,12 @@ struct PlacementScene {
   uint64_t deposals = 0;            // of the controller, likewise
   uint64_t lost_disks = 0;          // at each start of a participant
   uint64_t lost_messages = 0;       // between the replicas of a strict placement
+  uint64_t old_disks = 0;           // at each start of the first participant, in a placement that compares versions
+  uint64_t power_failures = 0;      // of all participants, in each round of the operator; likewise
 };
 
 PlacementScene draw_scene(Rng& rng);
 // Changes the number of replicas and the minimums.
-void draw_replicas(placement::Definition& definition, Rng& rng);
+void draw_replicas(const PlacementScene& scene, placement::Definition& definition, Rng& rng);
 
 }  // namespace witan::sim

@@ -33,7 +33,7 @@ void Shards::begin(const placement::Hop& hop) {
   ShardDisk::File& file = disk_.files[hop.partition];
   primaries_.erase(hop.partition);
   if (hop.to == "offline") open_.erase(hop.partition);
-  if (hop.reason == placement::Reason::Dropped) file.writes.clear();
+  if (hop.reason == placement::Reason::Dropped) file = {.token = file.token};
   if (hop.to == "primary") {
     const placement::Revision token = hop.role.place.create_revision;
     file.token = std::max(file.token, token);
@@ -105,6 +105,7 @@ void Shards::write(Primary& primary) {
   }
   const uint64_t number = ++recorded_.counts["placement: writes begun"];
   disk_.files[primary.partition].writes.insert(number);
+  disk_.files[primary.partition].version = {primary.token, static_cast<int64_t>(number)};
   std::vector<std::string> lacking;
   for (const placement::LocatedHolder& each : *primary.holders.recipients()) {
     const bool confirmed = send(primary, each.holder);

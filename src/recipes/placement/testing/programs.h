@@ -42,7 +42,11 @@ struct Program {
             .controller = {.plan = plan_later},
             .on_model = [](const Model&) {},
             .on_notice = [](const std::string&) {},
-            .on_end = [this](Result<> result) { end = std::move(result); }};
+            .on_end = [this](Result<> result) { end = std::move(result); },
+            .read_version =
+                [this](PartitionId, Function<void(Result<Version>)> done) {
+                  if (version) process.loop.post([read = *version, done = std::move(done)]() mutable { done(read); });
+                }};
   }
   void on_hop(const Hop& hop) {
     EXPECT_EQ(hop.from, states.try_emplace(hop.partition, "offline").first->second);
@@ -68,8 +72,9 @@ struct Program {
   int replicas() const { return static_cast<int>(states.size()) - count("offline"); }
 
   std::string slow;
-  std::optional<PartitionId> hanging;     // all its hops are slow
-  std::map<PartitionId, Ascent> ascents;  // the last ones
+  std::optional<PartitionId> hanging;          // all its hops are slow
+  std::map<PartitionId, Ascent> ascents;       // the last ones
+  std::optional<Version> version = Version();  // of all partitions; none: the read hangs
   int interrupted = 0;
   std::vector<std::string> hops;
   std::map<PartitionId, std::string> states;

@@ -14,6 +14,7 @@ void check_copy(size_t partition, const PartitionWrites& history, const Partitio
     if (each.token >= copy.revision || copy.writes.contains(each.write)) continue;
     const auto is_between = [&](int64_t loss) { return each.token < loss && loss < copy.revision; };
     if (std::ranges::any_of(history.accepted_losses, is_between)) continue;
+    if (!copy.is_final && std::ranges::any_of(history.timeouts, is_between)) continue;
     findings.add("durable",
                  fmt::format("{} lacks the write {} of partition {} in revision {}", copy.participant, each.write,
                              partition, copy.revision),

@@ -1,7 +1,8 @@
 // check_placement_data(): checks the data in the replicas of one strict placement. The rules:
 //
 //   durable  a new primary has each write that an earlier primary has acknowledged, at whatever time. At the end, each
-//            holder has all acknowledged writes. Only a loss that the operator has accepted in between is an excuse
+//            holder has all acknowledged writes. Only a loss that the operator has accepted in between is an excuse.
+//            A reported timeout excuses a primary, but not the holders at the end, because all disks have returned
 //   new      no replica is told that its partition is new after a write was acknowledged
 #pragma once
 
@@ -27,11 +28,13 @@ struct PartitionWrites {
     std::string participant;
     int64_t revision = 0;
     std::set<uint64_t> writes{};
+    bool is_final = false;
   };
 
   std::vector<Acknowledged> acknowledged{};  // in the order of time
   std::vector<Copy> copies{};
   std::vector<int64_t> accepted_losses{};  // revisions
+  std::vector<int64_t> timeouts{};         // revisions
   std::vector<Instant> told_new{};         // the starts of transitions that were told that the partition is new
 };
 

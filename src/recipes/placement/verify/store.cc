@@ -53,7 +53,10 @@ void PlacementStore::take(const stored::Report& change) {
 
 void PlacementStore::take(const stored::Holders& change) {
   const bool loses_all = change.current.empty() && !holders_.at(change.partition).current.empty();
-  if (loses_all && by_operator_) accepted_losses_[change.partition].push_back(revision_);
+  const stored::Holders& before = holders_.at(change.partition);
+  if (change.timeouts > before.timeouts) timeouts_[change.partition].push_back(revision_);
+  if ((loses_all || change.epoch > before.epoch) && by_operator_)
+    accepted_losses_[change.partition].push_back(revision_);
   if (loses_all && !by_operator_) add("holders", change.partition, "the last holder leaves");
   holders_.at(change.partition) = change;
 }
@@ -141,13 +144,13 @@ void PlacementStore::check_order(const stored::Order& order, std::span<const sto
     const auto told = std::ranges::find(given, each.first, [](const stored::Order* other) { return other->replica; });
     const std::optional<stored::State>& next = told == given.end() ? each.second.order : (*told)->value;
     return each.first.partition == order.replica.partition && each.second.report && each.second.report->serves() &&
-           (!next || next->serves()) && is_holder(each.first);
+           (!next || next->serves()) && is_confirmed(each.first);
   }));
   if (order.reason == OrderReason::Dropped && others < definition_.states.size()) {
     add("dropped", partition,
         fmt::format("{} drops its replica while {} of {} others serve", participant, others,
                     definition_.states.size()));
-  } else if (before.report->kind == StateKind::Resting && others < definition_.least && is_holder(order.replica) &&
+  } else if (before.report->kind == StateKind::Resting && others < definition_.least && is_confirmed(order.replica) &&
              status_of(order.replica) != RegistrationStatus::Leaving) {
     add("minimum", partition,
         fmt::format("{} stops its replica while {} of {} others serve", participant, others, definition_.least));
@@ -215,7 +218,7 @@ std::string PlacementStore::unconverged(uint32_t partition) const {
     if (id.partition != partition) continue;
     ++replicas;
     if (each.pending != 0) return "an order is pending";
-    if (!is_holder(id)) return id.participant + " is no holder";
+    if (!is_confirmed(id)) return id.participant + " is no holder";
     const auto position = static_cast<size_t>(std::ranges::find(owners, id.participant) - owners.begin());
     if (position >= std::min(owners.size(), definition_.states.size()) || !status_of(id) || !each.report ||
         each.report->name != definition_.states[position]) {
@@ -249,6 +252,17 @@ std::optional<RegistrationStatus> PlacementStore::status_of(const stored::Replic
 std::vector<int64_t> PlacementStore::accepted_losses(uint32_t partition) const {
   const auto found = accepted_losses_.find(partition);
   return found == accepted_losses_.end() ? std::vector<int64_t>() : found->second;
+}
+
+std::vector<int64_t> PlacementStore::timeouts(uint32_t partition) const {
+  const auto found = timeouts_.find(partition);
+  return found == timeouts_.end() ? std::vector<int64_t>() : found->second;
+}
+
+bool PlacementStore::is_confirmed(const stored::ReplicaId& id) const {
+  const auto& confirmed = holders_.at(id.partition).confirmed;
+  if (!confirmed || !is_holder(id)) return is_holder(id);
+  return confirmed->contains(id.participant) && confirmed->at(id.participant) == id.incarnation;
 }
 
 std::string PlacementStore::holder_name(const stored::ReplicaId& id) const {

@@ -75,6 +75,10 @@ struct Holders {
   uint32_t partition = 0;
   std::set<std::string> current{};
   std::set<std::string> former{};
+  int64_t epoch = 0;
+  // In a placement that compares versions:
+  std::optional<std::map<std::string, int64_t>> confirmed{};  // the incarnation of each id
+  int64_t timeouts = 0;
 };
 struct Registration {
   std::string participant;
@@ -134,6 +138,8 @@ class PlacementStore {
   const std::vector<std::vector<std::string>>& owners() const { return owners_; }
   // The revisions in which the operator has given up the holders of a partition.
   std::vector<int64_t> accepted_losses(uint32_t partition) const;
+  // The revisions in which the partition has skipped holders.
+  std::vector<int64_t> timeouts(uint32_t partition) const;
   size_t replicas() const { return definition_.states.size(); }
 
   // Returns the violations so far, with those of the drains.
@@ -180,6 +186,8 @@ class PlacementStore {
   bool is_holder(const stored::ReplicaId& id) const {
     return holders_.at(id.partition).current.contains(holder_name(id));
   }
+  // Whether the replica is a holder that has no copy to repeat.
+  bool is_confirmed(const stored::ReplicaId& id) const;
   Replica replica(const stored::ReplicaId& id) const;
   std::vector<std::string> describe_partition(uint32_t partition) const;
   std::string unconverged(uint32_t partition) const;
@@ -189,6 +197,7 @@ class PlacementStore {
   std::vector<std::vector<std::string>> owners_;
   std::vector<stored::Holders> holders_;
   std::map<uint32_t, std::vector<int64_t>> accepted_losses_;
+  std::map<uint32_t, std::vector<int64_t>> timeouts_;
   std::map<std::pair<std::string, int64_t>, std::string> storages_;  // of all registrations so far
   std::map<stored::ReplicaId, Replica> replicas_;                    // with an order or a report
   std::map<std::pair<std::string, int64_t>, stored::Registration::Status> registrations_;

@@ -1,0 +1,285 @@
+#include "recipes/placement/comparison.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "foundation/base/planted.h"
+#include "recipes/placement/tracking.h"
+
+namespace witan::placement {
+namespace {
+
+// One call of compare_versions(), for a record that has its VersionRecord.
+class Comparer {
+ public:
+  Comparer(const ComparisonInput& input, Holders& holders)
+      : input_(input), partition_(input.partition), holders_(holders), record_(*holders.versions) {}
+
+  Comparison run() && {
+    const bool has_primary = !partition_.slots.empty();
+    // A primary remembers its holders by id, and would take a renamed holder for a removed one.
+    if (!has_primary) follow_storages();
+    for (const Holder& holder : std::vector(holders_.current)) check_holder(holder);
+    check_skipped();
+    if (!has_primary && result_.state != Comparison::State::Stopped && needs_comparison()) compare();
+    return std::move(result_);
+  }
+
+ private:
+  // The part of one holder in a comparison.
+  struct Answer {
+    Holder holder;
+    MemberRef member;                  // null: absent
+    std::optional<Version> version{};  // none: absent, or `error`
+    std::string error{};
+  };
+
+  MemberRef present(const Holder& entry) const { return present_member(entry, input_.participants, input_.definition); }
+  // The participant that runs on the entry's storage, under any id.
+  MemberRef user_of(const Holder& entry) const {
+    const MemberRef member = present(entry);
+    return member != nullptr ? member : input_.participants.heir_of(entry);
+  }
+  bool has_failed(const Member& member) const {
+    const ReplicaKeys* replica = partition_.replica_of(member);
+    return replica != nullptr && !replica->error.empty();
+  }
+  bool can_be_promoted(const MemberRef& member) const {
+    return member != nullptr && !has_failed(*member) && member->standing() != Standing::Leaving;
+  }
+
+  // Asks for a version that is read later than `after`. Returns null until the key has a version or an error.
+  const InquiryKey* ask(const MemberRef& member, Revision after) {
+    const auto known = std::ranges::find(result_.questions, member, &Comparison::Question::member);
+    if (known == result_.questions.end()) {
+      result_.questions.push_back({member, after});
+    } else {
+      known->after = std::max(known->after, after);
+    }
+    const InquiryKey* key = partition_.inquiry_of(*member);
+    if (key == nullptr || key->inquiry.after < after) return nullptr;
+    return key->inquiry.version || !key->inquiry.error.empty() ? key : nullptr;
+  }
+
+  // ---- Holders that return
+
+  void follow_storages() {
+    for (const Holder& holder : std::vector(holders_.current)) {
+      const MemberRef heir = input_.participants.heir_of(holder);
+      if (heir == nullptr) continue;
+      // An entry of the heir's id with another storage names other data, which must not be forgotten.
+      if (holders_.has_id(heir->id) && !holders_.find(heir->as_holder(), Strictness::Strict)) continue;
+      holders_.retire(holder.id);
+      holders_.admit(heir->as_holder());
+    }
+  }
+
+  // Keeps an unconfirmed holder offline until its data is known to be no newer than the primary's.
+  void check_holder(const Holder& holder) {
+    const MemberRef member = user_of(holder);
+    if (member == nullptr) return;
+    if (has_failed(*member)) record_.unconfirm(member->id);  // the failure may have damaged the data
+    if (record_.is_confirmed(member->as_incarnation()) || partition_.replica_of(*member) != nullptr) return;
+    const bool may_copy = !partition_.slots.empty() && compare_with_primary(holder, member);
+    if (!may_copy) result_.held_back.push_back(member);
+  }
+
+  // Returns whether the holder's data may be replaced. Skips a holder with newer data, which stops the partition.
+  bool compare_with_primary(const Holder& holder, const MemberRef& member) {
+    const Partition::Slot& slot = partition_.slots.front();
+    const InquiryKey* own = ask(member, partition_.holders_modified);
+    if (own == nullptr || !own->inquiry.version) return false;
+    const Version version = *own->inquiry.version;
+    // The promotion has shown that the primary has all acknowledged writes of lower tokens.
+    if (version.token < slot.token) return true;
+    const MemberRef primary = input_.participants.find(slot.holder);
+    if (primary == nullptr || primary->live() == nullptr || primary == member) return false;
+    // The primary is asked second, because its version rises all the time.
+    const InquiryKey* other = ask(primary, own->modified);
+    if (other == nullptr || !other->inquiry.version) return false;
+    if (version <= *other->inquiry.version) return true;
+    holders_.remove(holder.id);
+    record_.skipped.push_back({holder, *other->inquiry.version, version});
+    return false;
+  }
+
+  // Asks the skipped holders that have returned, and forgets those without newer data.
+  void check_skipped() {
+    std::vector<std::string> conflicts;
+    for (SkippedHolder& each : std::exchange(record_.skipped, {})) {
+      const MemberRef member = each.newer ? nullptr : user_of(each.holder);
+      const InquiryKey* key = member == nullptr ? nullptr : ask(member, partition_.holders_modified);
+      if (key != nullptr && key->inquiry.version) {
+        if (*key->inquiry.version <= each.base || planted(Bug::NewerHolderOverwritten)) continue;
+        each.newer = key->inquiry.version;
+      }
+      if (each.newer) {
+        conflicts.push_back(fmt::format("{} has {}, and the primary had {}", each.holder.id, version_text(*each.newer),
+                                        version_text(each.base)));
+      }
+      record_.skipped.push_back(std::move(each));
+    }
+    if (conflicts.empty()) return;
+    record_.eligible.clear();
+    result_.state = Comparison::State::Stopped;
+    result_.obstacle = fmt::format(
+        "a holder has newer data than the primary ({}): keep that holder's data (`witan placement versions --keep`), "
+        "or accept its loss",
+        fmt::join(conflicts, "; "));
+  }
+
+  // ---- The comparison before a promotion
+
+  bool needs_comparison() const {
+    const auto is_eligible = [this](const Holder& holder) {
+      const MemberRef member = present(holder);
+      return can_be_promoted(member) && record_.is_eligible(member->as_incarnation());
+    };
+    return !holders_.current.empty() && std::ranges::none_of(holders_.current, is_eligible);
+  }
+
+  // Fills answers_, and returns whether all present holders have answered.
+  bool collect_answers() {
+    bool is_complete = true;
+    for (const Holder& holder : holders_.current) {
+      Answer& answer = answers_.emplace_back(holder, present(holder));
+      if (answer.member == nullptr) continue;
+      const InquiryKey* key = ask(answer.member, partition_.holders_modified);
+      if (key == nullptr) {
+        is_complete = false;
+        continue;
+      }
+      answer.version = key->inquiry.version;
+      answer.error = key->inquiry.error;
+    }
+    return is_complete;
+  }
+
+  void compare() {
+    result_.state = Comparison::State::Asking;
+    const bool is_complete = collect_answers();
+    if (!is_complete) return;
+    std::optional<Version> best;
+    for (const Answer& each : answers_) {
+      if (!each.version || !can_be_promoted(each.member)) continue;
+      result_.available.push_back(each.holder.id);
+      best = std::max(best, each.version);
+    }
+    if (!best) return wait("no holder can serve");
+
+    const auto vouches = [&](const Answer& each) {
+      return each.version && each.version <= best && record_.is_confirmed(each.member->as_incarnation());
+    };
+    if (std::ranges::any_of(answers_, vouches) || planted(Bug::HoldersNotAwaited)) return conclude(*best);
+    if (std::ranges::any_of(answers_, [&](const Answer& each) { return each.version > best; })) {
+      return wait("the holder with the newest data cannot serve");
+    }
+    if (*best < record_.promoted) {
+      return wait(
+          fmt::format("no present holder has the version {} of the last promotion", version_text(record_.promoted)));
+    }
+    const auto silent =
+        static_cast<size_t>(std::ranges::count_if(answers_, [](const Answer& each) { return !each.version; }));
+    if (silent == 0) return conclude(*best);
+    result_.may_time_out = record_.skipped.size() + silent <= kMaxHolders;
+    if (!result_.may_time_out || !input_.timed_out) {
+      return wait("all holders were down, and any of them may have the newest data");
+    }
+    skip_silent_holders(*best);
+    conclude(*best);
+  }
+
+  void skip_silent_holders(const Version& best) {
+    if (record_.timeouts < INT64_MAX) ++record_.timeouts;
+    for (const Answer& each : answers_) {
+      if (each.version) continue;
+      holders_.remove(each.holder.id);
+      record_.skipped.push_back({each.holder, best});
+    }
+  }
+
+  // Lets the holders with the version `best` claim the slot. The decision chooses among them.
+  void conclude(const Version& best) {
+    result_.state = Comparison::State::Done;
+    record_.promoted = best;
+    record_.eligible.clear();
+    for (const Answer& each : answers_) {
+      if (each.version != best || !can_be_promoted(each.member)) continue;
+      record_.confirmed[each.holder.id] = each.member->incarnation();
+      record_.eligible.push_back(each.holder.id);
+    }
+    // A hand-over to a holder that is behind gives the slot back to the old primary. The hand-over would then begin
+    // again and again, unless the successor copies first.
+    const Answer* next = successor();
+    if (next != nullptr && next->version != best && std::ranges::count(record_.eligible, record_.primary) > 0) {
+      record_.unconfirm(next->holder.id);
+    }
+  }
+
+  // The usable holder that comes first in the target; null if no holder is usable.
+  const Answer* successor() const {
+    const auto position = [this](const Answer& each) { return std::ranges::find(input_.target, each.member); };
+    const Answer* first = nullptr;
+    for (const Answer& each : answers_) {
+      if (!can_be_promoted(each.member) || !each.member->is_usable()) continue;
+      if (first == nullptr || position(each) < position(*first)) first = &each;
+    }
+    return first;
+  }
+
+  void wait(std::string_view cause) {
+    std::vector<std::string> facts;
+    facts.reserve(answers_.size());
+    for (const Answer& each : answers_) facts.push_back(fmt::format("{} {}", each.holder.id, describe(each)));
+    result_.state = Comparison::State::Waiting;
+    result_.obstacle =
+        fmt::format("{} ({}): bring the holders back, or accept the loss of data", cause, fmt::join(facts, ", "));
+  }
+
+  std::string describe(const Answer& answer) const {
+    const auto hindrance = [&] { return hindrance_of(answer.holder, input_.participants, input_.definition); };
+    if (answer.member == nullptr) return hindrance();
+    if (!answer.version) return "cannot read its version: " + answer.error;
+    const std::string has = "has " + version_text(*answer.version);
+    return can_be_promoted(answer.member) ? has : has + " but " + hindrance();
+  }
+
+  const ComparisonInput& input_;
+  const Partition& partition_;
+  Holders& holders_;
+  VersionRecord& record_;
+  std::vector<Answer> answers_;  // of all holders
+  Comparison result_;
+};
+
+// When the comparison is switched on, the holders that are up keep the trust that they have had until then.
+VersionRecord first_version_record(const ComparisonInput& input, const Holders& holders) {
+  VersionRecord record;
+  for (const Holder& holder : holders.current) {
+    const MemberRef member = present_member(holder, input.participants, input.definition);
+    const ReplicaKeys* replica = member == nullptr ? nullptr : input.partition.replica_of(*member);
+    if (replica != nullptr && replica->is_up(input.definition.model))
+      record.confirmed[holder.id] = replica->incarnation;
+  }
+  return record;
+}
+
+}  // namespace
+
+Comparison compare_versions(const ComparisonInput& input, Holders& holders) {
+  if (!input.definition.extensions.compares_versions) {
+    holders.versions.reset();
+    return {};
+  }
+  const bool is_stored = holders.versions && !input.partition.holders_damaged;
+  if (!holders.versions) holders.versions = first_version_record(input, holders);
+  if (is_stored || holders.current.empty()) return Comparer(input, holders).run();
+  // A claim does not change a record without versions, so the record must be stored before the first question.
+  return {.state = Comparison::State::Asking};
+}
+
+}  // namespace witan::placement

@@ -1,0 +1,164 @@
+// The comparison of versions (rules P12 and P13), against a model of etcd.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "recipes/placement/testing/one_partition.h"
+
+namespace witan::placement::participant_test {
+
+class VersionsTest : public HoldersTest {
+ protected:
+  static Definition comparing(int64_t replicas, milliseconds timeout = {}) {
+    return {.partitions = 1,
+            .replicas = replicas,
+            .delay = seconds(3600),
+            .max_absent_percent = 100,
+            .strictness = kStrict,
+            .extensions = {.compares_versions = true, .holder_timeout = timeout}};
+  }
+  void come_back(const std::string& id, Version version) {
+    start(id).version = version;
+    run();
+  }
+  VersionRecord versions() const {
+    return decode<Holders>(etcd_.find(kKeys.holders(0))->value).value().versions.value();
+  }
+  Revision token() const { return etcd_.find(kKeys.slot(0, "primary", 0))->create_revision; }
+};
+
+TEST_F(VersionsTest, FailoverTakesTheHighestVersionAndWaitsForNoAbsentHolder) {
+  begin(comparing(3), "abc");
+  at("b").version = {1, 5};
+  at("c").version = {1, 6};
+  etcd_.set_writes(client::FakeEtcd::Writes::ReserveOnly);
+  crash("a");
+  run();
+  EXPECT_EQ(primary(), "c");
+  etcd_.set_writes(client::FakeEtcd::Writes::All);
+  come_back("a", {1, 7});  // c has never confirmed that write
+  EXPECT_EQ(primary(), "c");
+  EXPECT_EQ(told({"a"}).origin, Origin::Copy);
+}
+
+TEST_F(VersionsTest, HangingReadDelaysAFailoverOnlyForSeconds) {
+  begin(comparing(3), "abc");
+  at("b").version.reset();
+  crash("a");
+  run(seconds(7));
+  EXPECT_EQ(primary(), "c");
+}
+
+TEST_F(VersionsTest, RestartedHolderCountsOnlyAfterItsAdmission) {
+  begin(comparing(2), "ab");
+  crash("b");
+  come_back("b", {1, 1});
+  ASSERT_EQ(at("b").count("replica"), 1);
+  crash("a");
+  etcd_.put(order_key("b", 0), encode(Order{"primary"}), at("b").session.lease());
+  run(seconds(600));
+  EXPECT_EQ(hops_with("primary"), 0);
+  come_back("a", {1, 9});
+  EXPECT_EQ(primary(), "a");
+}
+
+TEST_F(VersionsTest, HolderWithNewerDataThanItsRunningPrimaryStopsThePartition) {
+  begin(comparing(2), "ab");
+  at("a").version = {token(), 3};
+  crash("b");
+  come_back("b", {token(), 4});
+  EXPECT_EQ(primary(), "");
+  EXPECT_THAT(at("b").hops, testing::IsEmpty());
+  for (const char* id : {"b", "z"}) crash(id);
+  run(seconds(60));
+  EXPECT_EQ(primary(), "");
+}
+
+TEST_F(VersionsTest, SkippedHolderWithoutNewerDataCopies) {
+  begin(comparing(2, seconds(20)), "ab");
+  for (const char* id : {"a", "b"}) crash(id);
+  run(seconds(60));
+  come_back("a", {1, 5});
+  run(seconds(19));
+  EXPECT_EQ(primary(), "");
+  run(seconds(2));
+  EXPECT_EQ(primary(), "a");
+  EXPECT_EQ(versions().skipped.size(), 1);
+  come_back("b", {1, 5});
+  EXPECT_EQ(told({"b"}).origin, Origin::Copy);
+  EXPECT_TRUE(versions().skipped.empty() && versions().timeouts == 1);
+}
+
+TEST_F(VersionsTest, RemovedReplicaCopiesWhateverItsVersion) {
+  begin(comparing(2), "ab");
+  crash("b");
+  ASSERT_TRUE(remove("b"));
+  come_back("b", {token() + 1, 1});
+  EXPECT_EQ(primary(), "a");
+  EXPECT_EQ(told({"b"}).origin, Origin::Copy);
+}
+
+TEST_F(VersionsTest, OnlyHolderMustHaveTheVersionOfTheLastPromotion) {
+  begin(comparing(1, seconds(1)), "a");
+  for (const auto& [sequence, expected] : {std::pair(5, "a"), std::pair(4, "")}) {
+    crash("a");
+    come_back("a", {1, sequence});
+    run(seconds(5));
+    EXPECT_EQ(primary(), expected);
+  }
+}
+
+TEST_F(VersionsTest, SuccessorThatIsBehindCopiesBeforeTheHandOver) {
+  begin(comparing(2), "ab");
+  at("a").version = {1, 1};
+  prefer("ba");
+  run(seconds(10));
+  EXPECT_THAT(at("a").hops, testing::ElementsAre("0 replica assigned", "0 primary assigned"));
+  at("b").version = {1, 1};
+  set_.reset();
+  ASSERT_TRUE(admit(ticket_of("b")));
+  run();
+  EXPECT_EQ(primary(), "b");
+}
+
+TEST_F(VersionsTest, SwitchingOnDisturbsNoReplica) {
+  begin({.replicas = 2, .strictness = kStrict}, "ab");
+  define(comparing(2));
+  run(seconds(5));
+  EXPECT_EQ(hops_with(""), 0);
+  crash("a");
+  run();
+  EXPECT_EQ(primary(), "b");
+}
+
+TEST_F(VersionsTest, HolderFollowsOnlyAUniqueStorage) {
+  define(comparing(1));
+  for (const char* id : {"a", "b", "c"}) {
+    start(id, {.storage = "disk"});
+    run();
+  }
+  crash("a");
+  run(seconds(5));
+  EXPECT_EQ(primary(), "");
+  crash("c");
+  etcd_.erase(kKeys.member("c"));
+  run();
+  EXPECT_EQ(primary(), "b");
+  EXPECT_EQ(record(), "1: b/");
+}
+
+TEST_F(VersionsTest, WithoutVersionsANewIdOnlyBeginsTheNextEpoch) {
+  define({.partitions = 1, .delay = {}, .max_absent_percent = 100, .strictness = kStrict});
+  start("a", {.storage = "disk"});
+  run();
+  crash("a");
+  prefer("b");
+  start("b", {.storage = "other"});
+  start("c", {.storage = "disk"});
+  run(seconds(5));
+  EXPECT_EQ(primary(), "");
+  etcd_.put(kKeys.holders(0), encode(Holders{.epoch = 1, .former = {{{"a", "disk"}, 1}}}));
+  run();
+  EXPECT_EQ(record(), "2: c/a");
+}
+
+}  // namespace witan::placement::participant_test

@@ -1,0 +1,83 @@
+#include "witan/data_versions.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "recipes/placement/library/extensions.h"
+#include "recipes/placement/library/participant_state.h"
+#include "recipes/placement/loss.h"
+
+namespace witan {
+
+Participant with_versions(const Participant& participant, DataVersionReader reader) {
+  Participant copy = participant;
+  library::ParticipantState::detach(copy).read_version = std::move(reader);
+  return copy;
+}
+
+DataVersions::DataVersions(Placement placement) : placement_(std::move(placement)) {}
+
+Result<> DataVersions::enable(std::optional<std::chrono::nanoseconds> timeout) const {
+  const auto access = TRY(library::PlacementAccess::of(placement_));
+  return change_extensions(access, [&](placement::Extensions& extensions) {
+    extensions.compares_versions = true;
+    if (timeout) extensions.holder_timeout = library::placement_span(*timeout);
+  });
+}
+
+Result<> DataVersions::disable() const {
+  const auto access = TRY(library::PlacementAccess::of(placement_));
+  const auto survey = TRY(access.survey());
+  const placement::Board& board = survey->board();
+  for (size_t partition = 0; partition < board.partitions().size(); ++partition) {
+    const placement::Scene scene = board.scene_of(board.partitions()[partition]);
+    if (!scene.holders || !scene.holders->versions) continue;
+    if (scene.comparison.state == placement::Comparison::State::Done && scene.holders->versions->skipped.empty())
+      continue;
+    return fail(Code::Refused, fmt::format("nothing was changed, because the holders of partition {} have yet to be "
+                                           "compared: bring them back, or accept the loss of data",
+                                           partition));
+  }
+  return change_extensions(access, [](placement::Extensions& extensions) {
+    extensions.compares_versions = false;
+    extensions.holder_timeout = {};
+  });
+}
+
+Result<VersionStatus> DataVersions::status() const {
+  const auto access = TRY(library::PlacementAccess::of(placement_));
+  const auto survey = TRY(access.survey());
+  const placement::Board& board = survey->board();
+  const placement::Extensions& extensions = board.definition().extensions;
+  VersionStatus made{.enabled = extensions.compares_versions, .timeout = extensions.holder_timeout};
+  for (size_t partition = 0; partition < board.partitions().size(); ++partition) {
+    const std::optional<placement::Holders> holders = board.scene_of(board.partitions()[partition]).holders;
+    if (!holders || !holders->versions) continue;
+    made.timeouts += std::min(holders->versions->timeouts, INT64_MAX - made.timeouts);
+    for (const auto& [holder, base, newer] : holders->versions->skipped) {
+      made.skipped.push_back({static_cast<int>(partition), holder.id, holder.storage, {base.token, base.sequence}, {}});
+      if (newer) made.skipped.back().newer = DataVersion{newer->token, newer->sequence};
+    }
+  }
+  return made;
+}
+
+Result<> DataVersions::keep_data_of(int partition, const std::string& id) const {
+  const auto access = TRY(library::PlacementAccess::of(placement_));
+  TRY(placement::check_id(id));
+  const auto survey = TRY(access.survey());
+  TRY(placement::check_partition(survey->board().definition(), partition));
+  const auto request =
+      return_to_holder(survey->board(), access.keys, static_cast<placement::PartitionId>(partition), id);
+  if (!request) {
+    return fail(Code::Refused, fmt::format("nothing was changed, because {} has reported no newer data of partition {}",
+                                           id, partition));
+  }
+  if (TRY(run_placement_txn(*access.engine, *request)).succeeded) return {};
+  return fail(Code::Refused,
+              fmt::format("nothing was changed, because partition {} is still stopping: try again", partition));
+}
+
+}  // namespace witan

@@ -1,0 +1,105 @@
+"""`witan placement versions` with real participants, whose data is a file with its version."""
+
+import shlex
+
+import pytest
+
+import releases
+from placements import LIMIT_S, Placement, epochs, holders, line_with, primaries
+
+
+@pytest.fixture(params=["subject", pytest.param("reference", marks=pytest.mark.long)])
+def db(request, tmp_path):
+    with Placement(request.getfixturevalue(request.param).endpoints, "/" + tmp_path.name, tmp_path) as placement:
+        yield placement
+
+
+def join(db, name, version):
+    (db.directory / name).write_text(version + "\n")
+    admit = shlex.join([db.program, "placement", "admit", db.name, *db.connection])
+    script = f"""if [ $WITAN_TO = primary ]; then echo $WITAN_FENCING_TOKEN > token
+        elif [ -n "$WITAN_PRIMARY" ]; then
+            cp $WITAN_PRIMARY $WITAN_ID; {admit} "$WITAN_TICKET" --partition 0 --fencing-token $(cat token); fi; :"""
+    process = db.start("join", "--id", name, "--storage", name, "--no-controller", "--hand-over", "0s",
+                       "--version-command", "cat $WITAN_ID", "--", "sh", "-c", script)
+    line_with(process, "has joined")
+    return process
+
+
+def outage(db):
+    """Makes a and b holders, and stops both."""
+    db("create", "--partitions 1 --replicas 2 --strict --delay 1h --max-absent 100")
+    db("versions", "--compare on")
+    running = [db.start("controller"), join(db, "a", "0:0"), join(db, "b", "0:0")]
+    db.until(lambda status: status["settled"] and holders(status) == [["a", "b"]])
+    assert [process.interrupt(LIMIT_S) for process in running] == [0, 0, 0]
+    db.start("controller")
+
+
+def waits(db, text):
+    status = db.until(lambda status: text in status["partitions"][0].get("waiting", "") and not primaries(status))
+    assert not status["ready"] and text in status["problems"][0]
+
+
+def test_newest_holder_is_promoted_when_all_holders_have_answered(db):
+    outage(db)
+    join(db, "a", "1:5")
+    waits(db, "b is absent")
+    db.refuses("versions", "--compare off", "have yet to be compared")
+    join(db, "b", "\x1b[31m")
+    waits(db, "expected TOKEN:SEQUENCE")
+    (db.directory / "b").write_text("1:9")
+    assert epochs(db.complete("ab")) == [1] and (db.directory / "a").read_text() == "1:9"
+    assert not db.json("versions", "--compare off")["enabled"]
+
+
+@pytest.mark.parametrize(("command", "choice", "kept"), [("versions", "--keep 0=b", "1:9\n"),
+                                                         ("set", "--accept-data-loss 0", "1:5\n")])
+def test_skipped_holder_with_newer_data_stops_the_partition_until_an_operator_chooses(db, command, choice, kept):
+    outage(db)
+    db("versions", "--compare on --holder-timeout 200ms")
+    join(db, "a", "1:5")
+    assert "has used its timeout and goes on without b" in db.until(primaries)["problems"][0]
+    db.refuses("versions", "--keep 0=b", "no newer data")
+    join(db, "b", "1:9")
+    waits(db, "b has 1:9, and the primary had 1:5")
+    assert "1:9, so the partition has stopped" in db("versions").stdout
+    db(command, choice)
+    assert epochs(db.complete("ab")) == [2]
+    assert [(db.directory / name).read_text() for name in "ab"] == [kept, kept]
+    assert db.json("versions") == {"enabled": True, "timeout_ms": 200, "timeouts": 1, "skipped": []}
+
+
+def test_participant_without_versions_and_the_comparison_exclude_each_other(db):
+    plain = db.form("--partitions 1 --strict", "a", "--storage a --hand-over 0s")["a"]
+    db.refuses("versions", "--compare on", "the participant a reports no versions")
+    assert plain.interrupt(LIMIT_S) == 0
+    db("versions", "--compare on")
+    db("set", "--delay 1m")
+    line_with(db.join("a"), "--version-command")
+
+
+@pytest.mark.accept
+@pytest.mark.released
+@pytest.mark.parametrize("release", ["edab25c"])
+@pytest.mark.parametrize(("command", "on", "off"), [("versions", "--compare on", "--compare off"),
+                                                    ("weights", "--dimension cpu=1/9", "--off")])
+def test_released_controller_rules_only_without_versions_and_weights(db, release, command, on, off):
+    with Placement(db.endpoints, db.name, db.directory, releases.program(release)) as old:
+        old("create", "--partitions 1 --replicas 2 --strict")
+        controller = old.start("controller")
+        join(db, "a", "0:0")
+        old.until(primaries)
+        db.refuses(command, on, "upgrade it, or stop it")
+        assert controller.interrupt(LIMIT_S) == 0
+        db(command, on)
+        for process in (old.start("controller"), old.join("b")):
+            line_with(process, "format 3")
+            assert process.wait(LIMIT_S) == 1
+        controller = db.start("controller")
+        db.until(lambda status: status["controller"] and status["settled"])
+        db(command, off)
+        assert controller.interrupt(LIMIT_S) == 0
+        old.start("controller")
+        join(db, "b", "0:0")
+        assert epochs(old.complete("ab")) == [1]
