@@ -48,3 +48,4 @@ witan_fuzzer(NAME undo SOURCES undo_fuzz.cc DEPS services/undo)
 witan_fuzzer(NAME credentials SOURCES credentials_fuzz.cc DEPS api/consul api/zookeeper foundation/os
              services/discovery LIBS OpenSSL::Crypto)
 witan_fuzzer(NAME cluster_file SOURCES cluster_file_fuzz.cc DEPS program/settings core/node foundation/os)
+witan_fuzzer(NAME instance_lists SOURCES instance_lists_fuzz.cc DEPS api/agent client/connection foundation/env/testing)

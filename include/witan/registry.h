@@ -5,6 +5,8 @@
 //   witan::Service web(witan::Registry(client), "web");
 //   if (auto ready = web.next({}, 5s); !ready) complain(ready.error().message);
 //   if (auto pick = web.pick(); pick && !send(pick->endpoint())) web.report_failure(*pick);
+//
+// witan/service_policy.h adds a guard, a cache file and weights.
 #pragma once
 
 #include <chrono>
@@ -26,6 +28,7 @@ namespace witan {
 
 namespace library {
 struct RegistrationState;
+struct RegistryAccess;
 struct RegistryState;
 class ServiceState;
 }  // namespace library
@@ -83,6 +86,9 @@ class WITAN_API Registration {
   Result<> confirm() const;
 
  private:
+  friend struct library::RegistryAccess;
+  explicit Registration(std::shared_ptr<library::RegistrationState> state) : state_(std::move(state)) {}
+
   std::shared_ptr<library::RegistrationState> state_;
 };
 
@@ -93,6 +99,7 @@ class WITAN_API Registry {
 
  private:
   friend class Service;
+  friend struct library::RegistryAccess;
   std::shared_ptr<library::RegistryState> state_;
 };
 
@@ -150,6 +157,9 @@ class WITAN_API Service {
   void report_failure(const Instance& instance) const;
 
  private:
+  friend struct library::RegistryAccess;
+  explicit Service(std::shared_ptr<library::ServiceState> state) : state_(std::move(state)) {}
+
   std::shared_ptr<library::ServiceState> state_;
 };
 

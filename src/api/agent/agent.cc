@@ -25,6 +25,8 @@ constexpr env::Metric kHasLeaderMetric{"witan_agent_has_leader", MetricKind::Gau
 constexpr env::Metric kKeptMetric{"witan_agent_last_answers", MetricKind::Gauge, "Last known answers that are kept."};
 constexpr env::Metric kGivenMetric{"witan_agent_last_answers_given_total", MetricKind::Counter,
                                    "HTTP requests that got a last known answer."};
+constexpr env::Metric kGuardedMetric{"witan_agent_guarded_lists", MetricKind::Gauge,
+                                     "Lists of instances in which the guard keeps an instance."};
 
 class ClientAgent final : public Agent, private api::consul::Upstream {
  public:
@@ -45,8 +47,9 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
             [this] { presence_->report_soon(); }, log_),
         access_(
             directory_, {link_, answers_}, options_.registry, [this] { server_->review_access(); }, log_),
-        forwarder_(loop_, link_, answers_, access_, options_.registry.memory),
-        lookups_(loop_, {link_, answers_, access_}, options_.registry, rng_.fork("dns")),
+        guarded_(loop_, options_.guarded_services, options_.guard, log_),
+        forwarder_(loop_, {link_, answers_, access_, guarded_}, options_.registry.memory),
+        lookups_(loop_, {link_, answers_, access_, guarded_}, options_.registry, rng_.fork("dns")),
         dialer_(std::move(environment.parts.dialer)),
         recursion_({loop_, lookups_, dialer_.get(), options_.registry.dns}, rng_.fork("recursion"), log_),
         dns_(loop_, recursion_, log_) {}
@@ -110,6 +113,7 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
     dns_.measure(page);
     page.add(kHasLeaderMetric, link_.has_leader() ? 1 : 0);
     page.add(kKeptMetric, static_cast<double>(answers_.size()));
+    page.add(kGuardedMetric, static_cast<double>(guarded_.keeping()));
     page.add(kGivenMetric, static_cast<double>(forwarder_.last_answers_given()));
   }
 
@@ -166,6 +170,7 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
   Link link_;
   MemberSigner signer_{link_};
   Access access_;
+  GuardedLists guarded_;
   Forwarder forwarder_;
   Lookups lookups_;
   const std::unique_ptr<env::Dialer> dialer_;  // may be null

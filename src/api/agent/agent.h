@@ -14,6 +14,7 @@
 #include "core/serving/front_end.h"
 #include "foundation/env/datagram_socket.h"
 #include "foundation/env/disk.h"
+#include "services/registry/guard.h"
 
 namespace witan::agent {
 
@@ -26,6 +27,8 @@ struct AgentOptions {
   bool is_guest = false;           // see api/consul/link/guests.h
   std::string certificate_path{};  // of an OwnCertificate; empty: none
   std::vector<std::string> certificate_hosts{};
+  std::vector<std::string> guarded_services{};  // see GuardedLists
+  registry::GuardRule guard{};
 };
 
 // All references must outlive the agent. The worker must have no task left when the disk ends.

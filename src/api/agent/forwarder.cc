@@ -8,8 +8,10 @@
 #include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
+#include "api/agent/guarded_answers.h"
 #include "api/consul/queries.h"
 #include "foundation/base/check.h"
+#include "foundation/base/crc32c.h"
 #include "foundation/env/timer.h"
 #include "foundation/wire/consul_refusal.h"
 #include "foundation/wire/json.h"
@@ -55,6 +57,8 @@ int64_t index_of(const wire::Http1Answer& answer) {
   return static_cast<int64_t>(api::consul::parse_number(answer.header("x-consul-index"), "").value_or(0));
 }
 
+std::string guarded_header(size_t kept) { return kept == 0 ? "" : fmt::format("X-Witan-Guarded: {}\r\n", kept); }
+
 }  // namespace
 
 struct Forwarder::Exchange {
@@ -72,6 +76,9 @@ struct Forwarder::Exchange {
   Instant wait_until;
   std::string answer_key;  // empty: the request has no last known answer
   bool keeps_answer = false;
+  std::string guarded_service;  // empty: the guard does not apply
+  bool pretty = false;
+  bool primes_guard = false;  // the first request to the member does not wait, and its answer is only for the guard
   std::optional<ReadRights> rights;  // when the request was sent; none: the answer must not be kept
   bool judges_token = false;         // "ACL not found" refers to `token` in this datacenter
   Duration oldest_usable{};
@@ -79,8 +86,9 @@ struct Forwarder::Exchange {
   env::Timer timer;  // gives the last known answer, or withdraws a write
 };
 
-Forwarder::Forwarder(env::Loop& loop, Link& link, LastAnswers& answers, Access& access, env::MemoryBudget memory)
-    : loop_(loop), link_(link), answers_(answers), access_(access), memory_(std::move(memory)) {}
+Forwarder::Forwarder(env::Loop& loop, const Parts& parts, env::MemoryBudget memory)
+    : loop_(loop), link_(parts.link), answers_(parts.answers), access_(parts.access), guarded_(parts.guarded),
+      memory_(std::move(memory)) {}
 
 Forwarder::~Forwarder() = default;
 
@@ -105,13 +113,59 @@ void Forwarder::forward(api::HttpServer& server, api::HttpKey key, const wire::H
                             answers_.find(exchange.answer_key) != nullptr;
     exchange.oldest_usable = oldest_usable(*options, http.header("cache-control"));
   }
-  if (exchange.options.index > store::Revision(0)) {
-    exchange.target = http.target;
-    exchange.wait_until = loop_.now() + exchange.options.wait;
+  const bool blocks = exchange.options.index > store::Revision(0);
+  if (blocks) exchange.wait_until = loop_.now() + exchange.options.wait;
+  std::string sent = ask_for_guard(exchange, routed.request, http.target);
+  if (blocks) {
+    exchange.target = std::move(sent);
   } else {
-    exchange.bytes = link_.encode(exchange.reads ? "GET" : http.method, http.target, http.body, exchange.token);
+    exchange.bytes = link_.encode(exchange.reads ? "GET" : http.method, sent, http.body, exchange.token);
   }
   start(exchange);
+}
+
+std::string Forwarder::ask_for_guard(Exchange& exchange, const api::consul::Request& request, std::string target) {
+  const bool is_list = exchange.route->path == "/v1/health/service/" || exchange.route->path == "/v1/catalog/service/";
+  if (!is_list || exchange.answer_key.empty() || !guarded_.guards(request.argument)) return target;
+  // A consistent read gets the list of the registry, which must not replace the guarded last answer.
+  if (exchange.options.consistency == "consistent") {
+    exchange.answer_key.clear();
+    exchange.keeps_answer = false;
+    return target;
+  }
+  exchange.guarded_service = request.argument;
+  exchange.pretty = request.format.pretty;
+  guarded_.on_request(exchange.answer_key, exchange.wait_until);
+  std::string parameters(api::consul::kGuardFacts);
+  const GuardedLists::List* const list = guarded_.find(exchange.answer_key);
+  // Without a member the client waits as usual, so that it does not spin on the last answer.
+  if (list != nullptr && !link_.is_down()) {
+    exchange.wait_until = std::min(list->guard.next_end(), exchange.wait_until);
+  }
+  if (list != nullptr) parameters += fmt::format("&index={}", list->indexes.for_member(exchange.options.index.value));
+  // After a restart of the agent, a client continues with its index. The guard must see the list before it changes.
+  exchange.primes_guard = list == nullptr && exchange.wait_until > loop_.now();
+  const size_t query = target.find('?');
+  return query == std::string::npos ? target + '?' + parameters : target.insert(query + 1, parameters + '&');
+}
+
+std::string Forwarder::apply_guard(const Exchange& exchange, wire::Http1Answer& answer) {
+  if (exchange.guarded_service.empty() || answer.status != 200) return {};
+  const auto guarded = guard_http_list(guarded_, {exchange.answer_key, exchange.guarded_service, answer.body});
+  if (!guarded) {
+    // The member knows no guards. The end of an earlier guard must not cut all further waits short.
+    guarded_.forget(exchange.answer_key);
+    return {};
+  }
+  size_t depth = 0;
+  answer.body = exchange.pretty ? wire::indent_json(guarded->json, depth) + '\n' : guarded->json;
+  if (GuardedLists::List* const list = guarded_.find(exchange.answer_key)) {
+    const int64_t shown = list->indexes.on_answer(index_of(answer), crc32c(answer.body));
+    for (auto& [name, value] : answer.headers) {
+      if (absl::AsciiStrToLower(name) == "x-consul-index") value = std::to_string(shown);
+    }
+  }
+  return guarded_header(guarded->kept);
 }
 
 // An answer is kept together with the rights of its token, so these rights are fetched first.
@@ -140,7 +194,8 @@ void Forwarder::send(Exchange& exchange) {
   request.bytes = [this, &exchange] {
     if (!exchange.answer_key.empty()) exchange.rights = access_.read_rights(exchange.token);
     if (exchange.target.empty()) return exchange.bytes;
-    const Duration left = std::max<Duration>(exchange.wait_until - loop_.now(), milliseconds(1));
+    const Duration rest = exchange.primes_guard ? Duration::zero() : exchange.wait_until - loop_.now();
+    const Duration left = std::max<Duration>(rest, milliseconds(1));
     std::string target = exchange.target;
     return link_.encode("GET", target.insert(target.find('?') + 1, fmt::format("wait={}ns&", left.count())), {},
                         exchange.token);
@@ -182,10 +237,15 @@ void Forwarder::on_answer(Exchange& exchange, Result<wire::Http1Answer> answer) 
   const int64_t index = index_of(*answer);
   const bool ends_early = index == exchange.options.index.value && exchange.wait_until > loop_.now();
   if (ends_early && answer->header("connection") == "close") return start(exchange);
+  const std::string guard_header = apply_guard(exchange, *answer);
+  if (exchange.primes_guard && answer->status == 200) {
+    exchange.primes_guard = false;
+    return start(exchange);
+  }
   const Blob body(std::exchange(answer->body, {}));
   if (wire::is_final_refusal(*answer)) on_refusal(exchange, body);
   if (answer->status == 200 || answer->status == 404) keep(exchange, *answer, body);
-  finish(exchange, answer->status, api::consul::passed_headers(*answer), body);
+  finish(exchange, answer->status, api::consul::passed_headers(*answer) + guard_header, body);
 }
 
 void Forwarder::on_refusal(const Exchange& exchange, std::string_view reason) {
@@ -223,6 +283,8 @@ void Forwarder::give_last_answer(Exchange& exchange, const LastAnswer& answer) {
   const bool denies = access_.mode() == api::consul::AccessMode::Deny;
   headers += fmt::format("X-Consul-Default-Acl-Policy: {}\r\n", denies ? "deny" : "allow");
   if (exchange.options.cached) headers += fmt::format("X-Cache: HIT\r\nAge: {}\r\n", age_ms / 1000);
+  if (const GuardedLists::List* const list = guarded_.find(exchange.answer_key))
+    headers += guarded_header(list->guard.kept());
   if (!answer.content_type.empty()) headers += fmt::format("Content-Type: {}\r\n", answer.content_type);
   finish(exchange, answer.status, std::move(headers), answer.body);
 }

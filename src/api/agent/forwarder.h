@@ -9,6 +9,7 @@
 #include <memory>
 
 #include "api/agent/access.h"
+#include "api/agent/guarded_lists.h"
 #include "api/agent/last_answers.h"
 #include "api/agent/link.h"
 #include "api/consul/router.h"
@@ -18,7 +19,13 @@ namespace witan::agent {
 class Forwarder {
  public:
   // All references must outlive the forwarder.
-  Forwarder(env::Loop& loop, Link& link, LastAnswers& answers, Access& access, env::MemoryBudget memory);
+  struct Parts {
+    Link& link;
+    LastAnswers& answers;
+    Access& access;
+    GuardedLists& guarded;
+  };
+  Forwarder(env::Loop& loop, const Parts& parts, env::MemoryBudget memory);
   ~Forwarder();
 
   // See api::consul::Upstream.
@@ -35,6 +42,11 @@ class Forwarder {
 
   // Null if the request has ended. Each of the other functions may end and destroy its exchange.
   Exchange* find(api::HttpKey key);
+  // If the request is for a guarded list: returns `target` with the parameters of the guard, and ends the wait when the
+  // guard's time ends. Otherwise returns `target`.
+  std::string ask_for_guard(Exchange& exchange, const api::consul::Request& request, std::string target);
+  // Replaces the list and the index of a member's answer. Returns the further header for the client.
+  std::string apply_guard(const Exchange& exchange, wire::Http1Answer& answer);
   // Sends the request, or sends it again with the rest of its wait.
   void start(Exchange& exchange);
   void send(Exchange& exchange);
@@ -55,6 +67,7 @@ class Forwarder {
   Link& link_;
   LastAnswers& answers_;
   Access& access_;
+  GuardedLists& guarded_;
   const env::MemoryBudget memory_;
   std::map<uint32_t, std::unique_ptr<Exchange>> exchanges_;  // by connection
   uint64_t last_answers_given_ = 0;

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "api/agent/guarded_answers.h"
 #include "api/consul/link/protocol.h"
 #include "foundation/base/check.h"
 #include "foundation/wire/consul_refusal.h"
@@ -24,7 +25,8 @@ constexpr size_t kMaxPartBytes = size_t{2} << 20;
 }  // namespace
 
 Lookups::Lookups(env::Loop& loop, const Parts& parts, const discovery::Options& options, Rng rng)
-    : loop_(loop), link_(parts.link), answers_(parts.answers), access_(parts.access), resolver_(options, rng) {}
+    : loop_(loop), link_(parts.link), answers_(parts.answers), access_(parts.access), guarded_(parts.guarded),
+      resolver_(options, rng) {}
 
 std::string Lookups::answer(std::string_view message, dns::DnsTransport transport, Function<Deferred()> defer) {
   Query query{std::string(message), transport};
@@ -39,6 +41,7 @@ std::string Lookups::answer(std::string_view message, dns::DnsTransport transpor
 std::string Lookups::resolve(const Query& query, std::string& missing) {
   const auto source = [&](const dns::DnsNeed& need) -> dns::DnsPart {
     std::string name = part_name(need);
+    guarded_.on_request(name, loop_.now());
     if (!query.confirmed.contains(name) && may_wait_for(name)) {
       missing = std::move(name);
       return {};
@@ -76,20 +79,36 @@ void Lookups::send(const std::string& name, Fetch& fetch) {
   const auto bytes = [this, name, &fetch] {
     fetch.rights = access_.read_rights(fetch.token);
     const Part* const known = find_part(name);
-    const std::string since = wire::url_encode(known != nullptr ? known->version : "");
+    std::string since = wire::url_encode(known != nullptr ? known->version : "");
+    if (!guarded_service(name).empty()) {
+      // The guard needs a whole answer for its first list, and when its time has ended.
+      const GuardedLists::List* const list = guarded_.find(name);
+      if (list == nullptr || list->usable.empty() || loop_.now() >= list->guard.next_end()) since.clear();
+      since += fmt::format("&{}", api::consul::kGuardFacts);
+    }
     return link_.encode("GET", fmt::format("{}?{}&since={}", api::consul::kExtractPath, name, since), {}, fetch.token);
   };
   fetch.request = link_.send({.bytes = bytes, .repeatable = true, .needs_leader = false, .patience = seconds(1)},
-                             [this, name](const auto& answer) { on_fetched(name, answer); });
+                             [this, name](auto answer) { on_fetched(name, std::move(answer)); });
 }
 
-void Lookups::on_fetched(const std::string& name, const Result<wire::Http1Answer>& answer) {
+std::string Lookups::guarded_service(const std::string& name) const {
+  if (!name.starts_with(kServicePart)) return {};
+  const std::string service = wire::url_decode(name.substr(0, name.find('&')).substr(kServicePart.size())).value_or("");
+  return guarded_.guards(service) ? service : "";
+}
+
+void Lookups::on_fetched(const std::string& name, Result<wire::Http1Answer> answer) {
   const auto ended = fetches_.extract(name);
   Fetch& fetch = ended.mapped();
   if (answer && wire::is_final_refusal(*answer)) {
     answers_.drop(name);
     drop_part(name);
     access_.recheck(fetch.token);
+  }
+  if (const std::string service = guarded_service(name); !service.empty() && answer && answer->status == 200) {
+    std::optional<GuardedAnswer> guarded = guard_dns_part(guarded_, {name, service, answer->body});
+    if (guarded) answer->body = std::move(guarded->json);
   }
   // The rights or the token may have changed during the request.
   if (fetch.rights && !access_.may_reuse(access_.dns_token(), *fetch.rights)) fetch.rights.reset();

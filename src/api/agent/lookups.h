@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "api/agent/access.h"
+#include "api/agent/guarded_lists.h"
 #include "api/agent/last_answers.h"
 #include "api/agent/link.h"
 #include "foundation/env/timer.h"
@@ -32,6 +33,7 @@ class Lookups final : public dns::Answerer {
     Link& link;
     LastAnswers& answers;
     Access& access;
+    GuardedLists& guarded;
   };
   Lookups(env::Loop& loop, const Parts& parts, const discovery::Options& options, Rng rng);
 
@@ -69,7 +71,9 @@ class Lookups final : public dns::Answerer {
   void send(const std::string& name, Fetch& fetch);
   // Stores the text of the part among the last answers, which outlast a restart.
   void keep(const std::string& name, const Part& part, const std::string& json);
-  void on_fetched(const std::string& name, const Result<wire::Http1Answer>& answer);
+  // The service of a part that is guarded; otherwise empty.
+  std::string guarded_service(const std::string& name) const;
+  void on_fetched(const std::string& name, Result<wire::Http1Answer> answer);
   // Resolves the queries that have waited for the part. Each may then wait for a further part.
   void resume(const std::string& name, std::vector<Query> queries);
   // The part, parsed from the last answers if necessary; null if it is unknown or the rights have changed.
@@ -84,6 +88,7 @@ class Lookups final : public dns::Answerer {
   Link& link_;
   LastAnswers& answers_;
   Access& access_;
+  GuardedLists& guarded_;
   dns::DnsResolver resolver_;
   std::map<std::string, Part> parts_;  // the recently used ones, parsed
   size_t part_bytes_ = 0;

@@ -6,6 +6,7 @@
 #include <absl/strings/match.h>
 
 #include "api/consul/codec.h"
+#include "api/consul/link/guard_facts.h"
 #include "api/consul/routes.h"
 #include "foundation/base/json.h"
 #include "services/discovery/registration.h"
@@ -189,12 +190,14 @@ Result<Reply> catalog_services(const Request& request, const View& view) {
 }
 
 Result<Reply> catalog_service(const Request& request, const View& view) {
-  return cursor_reply(instances_for(request, view), request.target.get("filter"),
-                      [catalog = view.catalog().snapshot(), selection = Selection(request),
-                       dc = view.options().datacenter](const auto& service) {
-                        const registry::NodePtr node = catalog->node(service->node);
-                        return selection.matches(*node, *service) ? flat_instance_json(*node, *service, dc) : "";
-                      });
+  Result<Reply> list =
+      cursor_reply(instances_for(request, view), request.target.get("filter"),
+                   [catalog = view.catalog().snapshot(), selection = Selection(request),
+                    dc = view.options().datacenter](const auto& service) {
+                     const registry::NodePtr node = catalog->node(service->node);
+                     return selection.matches(*node, *service) ? flat_instance_json(*node, *service, dc) : "";
+                   });
+  return with_guard_facts(request, view, std::move(list));
 }
 
 // /v1/catalog/node has the services in an object, and /v1/catalog/node-services in a list.
@@ -234,7 +237,8 @@ Result<Reply> health_service(const Request& request, const View& view) {
     if (passing && instance.status() != registry::Status::Passing) return "";
     return selection.matches(*instance.node, *service) ? instance_json(instance, dc, most) : "";
   };
-  return cursor_reply(instances_for(request, view), target.get("filter"), std::move(json));
+  return with_guard_facts(request, view,
+                          cursor_reply(instances_for(request, view), target.get("filter"), std::move(json)));
 }
 
 // The checks on `node`, or on all nodes if the name is empty. `state` is a status or "any".

@@ -141,6 +141,24 @@ void Api::revoke(const LeaseRevokeRequest& request, Duration timeout, Done<Lease
   start(kRevokePath, request, Kind::Repeatable, timeout, std::move(counted));
 }
 
+void Api::revoke_after(const std::vector<TxnRequest>& first, LeaseId lease, Duration timeout) {
+  constexpr Duration kAttempt = milliseconds(500);  // half of the time for which the exit of a process waits
+  const auto revoke_now = [this, lease, timeout] {
+    revoke({.id = lease}, timeout, [](const Result<LeaseRevokeResponse>&) {});
+  };
+  if (first.empty()) return revoke_now();
+  ++revoking_;
+  const auto left = std::make_shared<size_t>(first.size());
+  for (const TxnRequest& request : first) {
+    txn(request, kAttempt, [this, left, revoke_now, release = releases_.begin()](const Result<TxnResponse>&) {
+      --*left;
+      if (*left > 0) return;
+      --revoking_;
+      revoke_now();
+    });
+  }
+}
+
 void Api::call(std::string_view path, std::string request, Effect effect, Duration timeout, Done<std::string> done) {
   attempt({.path = path,
            .request = std::move(request),

@@ -77,6 +77,8 @@ class Api {
   void keep_alive(const LeaseKeepAliveRequest& request, Duration timeout, Done<LeaseKeepAliveResponse> done);
   // NotFound: the lease has ended, perhaps by an earlier attempt of this call.
   void revoke(const LeaseRevokeRequest& request, Duration timeout, Done<LeaseRevokeResponse> done);
+  // Gives each transaction one short attempt, and then revokes the lease. Ignores all results.
+  void revoke_after(const std::vector<TxnRequest>& first, LeaseId lease, Duration timeout);
 
   // Any other unary call, with encoded messages. `path` must be valid until `done` runs.
   enum class Effect : uint8_t { Reads, Changes };

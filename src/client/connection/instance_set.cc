@@ -8,6 +8,7 @@
 
 #include "foundation/base/check.h"
 #include "foundation/base/message_codec.h"
+#include "services/registry/absence.h"
 
 namespace witan::client {
 namespace {
@@ -27,6 +28,9 @@ struct InstanceSetFormat : MessageFormat {
     v.field(6, m.tags);
     v.field(7, m.meta);
     v.field(8, m.status, registry::Status::Critical);
+    v.field(9, m.weight);
+    v.field(10, m.silent);
+    v.field(11, m.kept_until_ms);
   }
 };
 
@@ -43,7 +47,7 @@ std::string zoned_key(const std::string& path, const InstanceEntry& entry) {
 }  // namespace
 
 std::string InstanceSet::path_of(std::string_view node, std::string_view id) {
-  return fmt::format("{}/{}/", registry::segment(node), registry::segment(id));
+  return registry::instance_name(node, id);
 }
 
 // The length keeps the prefix of a zone from being the start of another prefix.
@@ -54,6 +58,12 @@ InstanceEntry InstanceSet::entry_of(const Item& item) {
   const bool valid = MessageCodec<InstanceSetFormat>::decode(item.value(), entry);
   CHECK(valid, "an entry of an instance set is damaged");
   return entry;
+}
+
+std::optional<InstanceEntry> InstanceSet::find(std::string_view path) const {
+  const Item* item = usable_.find(path);
+  if (item == nullptr) item = critical_.find(path);
+  return item == nullptr ? std::nullopt : std::optional(entry_of(*item));
 }
 
 void InstanceSet::set(const std::string& path, const std::optional<InstanceEntry>& entry) {

@@ -28,6 +28,9 @@ struct InstanceEntry {
   std::vector<std::string> tags;
   std::vector<Meta> meta;
   registry::Status status = registry::Status::Passing;
+  uint16_t weight = 0;         // for its status
+  bool silent = false;         // as registry::is_silent()
+  uint64_t kept_until_ms = 0;  // of an instance that a guard keeps: wall-clock time
 };
 
 // The path of an instance is "<node>/<id>/", in the segments of docs/internals/formats/registry.md. The path of an
@@ -42,6 +45,9 @@ class InstanceSet {
   // Decodes an item of usable().
   static InstanceEntry entry_of(const Item& item);
 
+  // Returns an instance of any health.
+  std::optional<InstanceEntry> find(std::string_view path) const;
+
   // Adds, replaces or removes an instance. Has no effect if the instance set already has this state of the instance.
   void set(const std::string& path, const std::optional<InstanceEntry>& entry);
   // Rises with each change.
@@ -55,8 +61,13 @@ class InstanceSet {
 
   // The instances that are not critical, by path.
   const Table& usable() const { return usable_; }
+  const Table& critical() const { return critical_; }
   // The usable instances that have a zone. Each key is the prefix of the zone and the path; the values are empty.
   const Table& zoned() const { return zoned_; }
+
+  // The paths of the instances that were deregistered since the set before. The values are empty.
+  Table& deregistered() { return deregistered_; }
+  const Table& deregistered() const { return deregistered_; }
 
   // As for a Table.
   friend void discard(env::Loop& loop, InstanceSet instances);
@@ -65,6 +76,7 @@ class InstanceSet {
   Table usable_;
   Table critical_;
   Table zoned_;
+  Table deregistered_;
   uint64_t version_ = 0;
 };
 

@@ -1,6 +1,8 @@
 #include "client/connection/picker.h"
 
 #include <algorithm>
+#include <bit>
+#include <cmath>
 #include <ranges>
 #include <utility>
 
@@ -27,10 +29,23 @@ bool is_usable(const InstanceSet& instances, const std::string& path) {
 // Returns "<node>/<id>".
 std::string_view hashed_name(std::string_view path) { return path.substr(0, path.find('/', path.find('/') + 1)); }
 
+// Maps 64 bits to a number between 0 and 1, without both ends. 48 bits leave a double enough room for exact products.
+double fraction_of(uint64_t bits) { return (static_cast<double>(bits >> 16) + 0.5) / 0x1p48; }
+
+// Multiples of the golden ratio fill a line evenly, so the turns of a heavy instance lie between those of the others.
+constexpr uint64_t kGoldenStep = 0x9e3779b97f4a7c15;
+
+// The highest of these scores goes to each instance in proportion to its weight. Among equal weights, the order is that
+// of the plain scores. The bits of positive doubles sort as their values.
+uint64_t weighted_score(uint64_t score, uint64_t weight) {
+  return std::bit_cast<uint64_t>(static_cast<double>(weight) / -std::log(fraction_of(score)));
+}
+
 }  // namespace
 
-Picker::Picker(Rng rng, std::string_view zone)
-    : rng_(rng), turn_(rng_.below(UINT32_MAX)), zone_prefix_(zone.empty() ? "" : InstanceSet::prefix_of_zone(zone)) {}
+Picker::Picker(Rng rng, std::string_view zone, Shares shares)
+    : rng_(rng), turn_(rng_.below(UINT32_MAX)), zone_prefix_(zone.empty() ? "" : InstanceSet::prefix_of_zone(zone)),
+      shares_(shares) {}
 
 void Picker::quarantine(const InstanceSet& instances, const std::string& path, Instant until) {
   if (!is_usable(instances, path)) return;
@@ -51,9 +66,35 @@ void Picker::refresh(const InstanceSet& instances, Instant now) {
   Candidates near = zone_prefix_.empty() ? Candidates() : candidates(instances, true);
   best_ = near.size() != 0 ? near : candidates(instances, false);
   all_in_quarantine_ = best_.size() == 0;
-  if (!all_in_quarantine_) return;
-  if (near.first != near.end) best_ = std::move(near);
-  best_.skipped.clear();
+  if (all_in_quarantine_) {
+    if (near.first != near.end) best_ = std::move(near);
+    best_.skipped.clear();
+  }
+  if (shares_ == Shares::Weighted) weigh_candidates(instances);
+}
+
+void Picker::weigh_candidates(const InstanceSet& instances) {
+  weight_sums_.clear();
+  bool differ = false;
+  for (size_t i = 0; i < best_.size(); ++i) {
+    weight_sums_.push_back((i == 0 ? 0 : weight_sums_.back()) + InstanceSet::entry_of(candidate(instances, i)).weight);
+    differ = differ || weight_of(i) != weight_of(0);
+  }
+  if (!differ) weight_sums_.clear();
+}
+
+size_t Picker::candidate_at(uint64_t point) const {
+  const auto offset = static_cast<uint64_t>(fraction_of(point) * static_cast<double>(weight_sums_.back()));
+  return static_cast<size_t>(std::ranges::upper_bound(weight_sums_, offset) - weight_sums_.begin());
+}
+
+const Item& Picker::weighted_of_two(const InstanceSet& instances) {
+  const size_t first = candidate_at(rng_.next());
+  const size_t second = candidate_at(rng_.next());
+  const auto load = [&](size_t i) {
+    return static_cast<double>(load_of(candidate(instances, i))) / static_cast<double>(weight_of(i));
+  };
+  return candidate(instances, load(first) <= load(second) ? first : second);
 }
 
 bool Picker::has_choice(const InstanceSet& instances, Instant now) {
@@ -85,11 +126,13 @@ const Item& Picker::candidate(const InstanceSet& instances, size_t index) const 
 
 const Item& Picker::round_robin(const InstanceSet& instances, Instant now) {
   refresh(instances, now);
+  if (!weight_sums_.empty()) return candidate(instances, candidate_at(turn_++ * kGoldenStep));
   return candidate(instances, turn_++ % best_.size());
 }
 
 const Item& Picker::random_of_two(const InstanceSet& instances, Instant now) {
   refresh(instances, now);
+  if (!weight_sums_.empty()) return weighted_of_two(instances);
   const size_t size = best_.size();
   if (size == 1) return candidate(instances, 0);
   const size_t index = rng_.below(size);
@@ -107,7 +150,8 @@ const Item& Picker::by_hash(const InstanceSet& instances, Instant now, std::stri
   uint64_t highest = 0;
   for (size_t i = 0; i < hashes_.size(); ++i) {
     // Rng mixes the bits, because a CRC is linear and would favour one instance.
-    const uint64_t score = Rng(key_hash << 32 | hashes_[i]).next();
+    uint64_t score = Rng(key_hash << 32 | hashes_[i]).next();
+    if (!weight_sums_.empty()) score = weighted_score(score, weight_of(i));
     if (score <= highest) continue;
     highest = score;
     chosen = i;

@@ -27,7 +27,11 @@ class Picker {
  public:
   // `zone` may be empty. Starts the round at a random instance, so that programs that start together use different
   // instances.
-  Picker(Rng rng, std::string_view zone);
+  //
+  // With Shares::Weighted, each of the best instances is selected in proportion to its weight, and the first selection
+  // after a change takes linear time. Instances with the weight 0 are selected only if all have that weight.
+  enum class Shares : uint8_t { Equal, Weighted };
+  Picker(Rng rng, std::string_view zone, Shares shares = Shares::Equal);
 
   // `path` is a result of InstanceSet::path_of(). Ignores an instance that is not usable.
   void quarantine(const InstanceSet& instances, const std::string& path, Instant until);
@@ -61,12 +65,20 @@ class Picker {
   Candidates candidates(const InstanceSet& instances, bool near) const;
   const Item& candidate(const InstanceSet& instances, size_t index) const;
   void hash_candidates(const InstanceSet& instances);
+  // Fills weight_sums_.
+  void weigh_candidates(const InstanceSet& instances);
+  uint64_t weight_of(size_t index) const { return weight_sums_[index] - (index == 0 ? 0 : weight_sums_[index - 1]); }
+  // Lays the candidates on a line by their weights, and returns the index of the candidate at `point` / 2^64.
+  size_t candidate_at(uint64_t point) const;
+  const Item& weighted_of_two(const InstanceSet& instances);
   long load_of(const Item& instance) const;
 
   Rng rng_;
   uint64_t turn_;
   const std::string zone_prefix_;               // empty: no zone
   std::map<std::string, Instant> quarantines_;  // by path: the end
+  const Shares shares_;
+  std::vector<uint64_t> weight_sums_;  // of best_, up to and with each candidate; empty if all get equal shares
   Candidates best_;
   bool all_in_quarantine_ = false;
   std::vector<uint32_t> hashes_;     // of the names of best_; empty until by_hash() needs them

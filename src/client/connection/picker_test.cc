@@ -41,6 +41,25 @@ class PickerTest : public testing::Test {
   Picker picker_{Rng(1), "east"};
 };
 
+TEST_F(PickerTest, EachStrategyFollowsTheWeights) {
+  instances_.set("n/a/", InstanceEntry{.id = "a", .weight = 1});
+  instances_.set("n/b/", InstanceEntry{.id = "b", .weight = 3});
+  Picker picker(Rng(1), "", Picker::Shares::Weighted);
+  std::vector<Counts> counts(3);
+  std::vector<std::shared_ptr<const void>> requests;
+  for (int i = 0; i < 4000; ++i) {
+    ++counts[0][id_of(picker.round_robin(instances_, now_))];
+    ++counts[1][id_of(picker.by_hash(instances_, now_, std::to_string(i)))];
+    const Item& chosen = picker.random_of_two(instances_, now_);
+    ++counts[2][id_of(chosen)];
+    requests.push_back(picker.add_load(chosen));
+  }
+  for (Counts& each : counts) {
+    EXPECT_NEAR(each["b"], 3000, 100);
+    EXPECT_EQ(each["c"], 0);
+  }
+}
+
 TEST_F(PickerTest, QuarantineSurvivesNewTargetsAndExpires) {
   quarantine("a", now_ + seconds(1));
   instances_.set("n/c/", std::nullopt);

@@ -29,6 +29,7 @@ Result<> validate_entry(const registry::Service& service, const registry::Check&
   if (service.address.empty() || env::Address{service.address}.is_wildcard()) {
     return fail(Code::Invalid, "the instance needs an address that other machines can reach");
   }
+  if (service.weight == 0) return fail(Code::Invalid, "the weight of an instance must be 1 to 65535");
   TRY(registry::decode_service({key_of(service)}, registry::encode(service)));
   TRY(registry::decode_check({key_of(probed)}, registry::encode(probed)));
   return {};
@@ -61,6 +62,7 @@ class Registration::Writer {
   }
   // Ignores the requests of the previous lease from now on.
   void restart() {
+    release_fence();
     lease_ = session_.lease();
     pause_.cancel();
     busy_ = keep_fence_ = false;
@@ -84,6 +86,9 @@ class Registration::Writer {
   void confirm(Duration timeout, Function<void(Result<>)> done);
   // The session gets no lease.
   void on_refused(const Error& error) { answer_up_to(wanted_, error); }
+  // Marks the instance as leaving, so that the guards of callers do not take its deletion for an expiry. None if this
+  // registration has written nothing under the present lease.
+  std::optional<TxnRequest> farewell() const;
 
  private:
   struct Waiter {
@@ -109,6 +114,10 @@ class Registration::Writer {
   }
   static RequestOp erase(std::string key) { return {DeleteRangeRequest{.key = std::move(key)}}; }
 
+  // Registers again if the fence is deleted, which happens when the registry is emptied. The deletion of the instance
+  // alone is a deliberate deregistration, and stays.
+  void hold_fence(Revision created);
+  void release_fence() { session_.held_keys().remove(fence_key(), std::exchange(held_fence_, 0)); }
   void proceed();
   void on_read(const TxnResponse& read);
   bool is_successor(const KeyValue& instance, const KeyValue& its_fence) const;
@@ -130,12 +139,14 @@ class Registration::Writer {
   std::optional<Error> invalid_;
   Session::ListenerId listener_ = 0;
   LeaseId lease_ = 0;
-  uint64_t wanted_ = 1;    // the version of the state that the program asks for
-  uint64_t written_ = 0;   // the version that was written under lease_, or given up because of a successor
-  Result<> outcome_;       // of written_
-  Revision begun_ = 0;     // the revision of the read before the first write that may have been executed
-  LeaseId last_used_ = 0;  // the lease of the last write that may have been executed; 0: begun_ can still rise
+  uint64_t wanted_ = 1;      // the version of the state that the program asks for
+  uint64_t written_ = 0;     // the version that was written under lease_, or given up because of a successor
+  Result<> outcome_;         // of written_
+  Revision begun_ = 0;       // the revision of the read before the first write that may have been executed
+  LeaseId last_used_ = 0;    // the lease of the last write that may have been executed; 0: begun_ can still rise
+  Revision held_fence_ = 0;  // its create revision
   bool closed_ = false;
+  bool has_said_farewell_ = false;
   bool busy_ = false;        // a request or a pause is in progress
   bool keep_fence_ = false;  // a late request may exist that would succeed if the fence were deleted
   std::map<uint64_t, Waiter> waiters_;
@@ -156,7 +167,37 @@ void Registration::Writer::proceed() {
   busy_ = true;
   TxnRequest request;
   request.success = {{RangeRequest{.key = fence_key()}}, {RangeRequest{.key = key_of(service_)}}};
+  // The farewell gets one attempt, because etcd refuses a put at a full quota, but no deletion.
+  if (std::optional<TxnRequest> last = closed_ && !has_said_farewell_ ? farewell() : std::nullopt) {
+    has_said_farewell_ = true;
+    return api_.txn(*last, kRegistrationTimeout, guard_.wrap([this, lease = lease_](const Result<TxnResponse>&) {
+      if (lease != lease_) return;
+      busy_ = false;
+      proceed();
+    }));
+  }
   send(request, [this](const TxnResponse& read) { on_read(read); });
+}
+
+std::optional<TxnRequest> Registration::Writer::farewell() const {
+  if (lease_ == 0 || last_used_ != lease_) return {};
+  registry::Service leaving = service_;
+  leaving.leaving = true;
+  return TxnRequest{.compare = {Compare::value(fence_key(), CompareResult::Equal, fence_value()),
+                                Compare::lease(key_of(service_), CompareResult::Equal, lease_)},
+                    .success = {put(key_of(service_), registry::encode(leaving))},
+                    .use_reserve = true};
+}
+
+void Registration::Writer::hold_fence(Revision created) {
+  if (closed_ || held_fence_ == created) return;
+  release_fence();
+  held_fence_ = created;
+  session_.held_keys().add(fence_key(), created, guard_.wrap([this] {
+    held_fence_ = 0;
+    ++wanted_;
+    proceed();
+  }));
 }
 
 void Registration::Writer::on_read(const TxnResponse& read) {
@@ -185,6 +226,7 @@ bool Registration::Writer::is_successor(const KeyValue& instance, const KeyValue
 
 void Registration::Writer::write(const KeyValue& fence, const KeyValue& instance) {
   if (fence.mod_revision != 0 && !is_own(fence)) keep_fence_ = true;
+  if (closed_ && is_own(fence)) release_fence();  // a successor in this session holds the same key
   TxnRequest request;
   request.compare = {Compare::mod_revision(fence_key(), CompareResult::Equal, fence.mod_revision),
                      Compare::mod_revision(key_of(service_), CompareResult::Equal, instance.mod_revision)};
@@ -193,7 +235,11 @@ void Registration::Writer::write(const KeyValue& fence, const KeyValue& instance
   request.use_reserve = closed_ || registered;  // a full quota must not hide a new status or the end of the instance
   const LeaseId used_before = std::exchange(last_used_, lease_);
   send(
-      request, [this, version = wanted_](const TxnResponse&) { finish(version, {}); },
+      request,
+      [this, version = wanted_, created = fence.create_revision](const TxnResponse& written) {
+        hold_fence(created != 0 ? created : written.header.revision);
+        finish(version, {});
+      },
       [this, used_before] { last_used_ = used_before; });
 }
 
@@ -280,7 +326,10 @@ Registration::Registration(Session& session, RegistrationEntry entry)
     : writer_(std::make_shared<Writer>(session, std::move(entry))) {
   const auto restart = [writer = writer_](LeaseId) { writer->restart(); };
   const auto refuse = [writer = writer_](const Error& error) { writer->on_refused(error); };
-  writer_->start(session.listen({.on_lost = restart, .on_granted = restart, .on_refused = refuse}));
+  writer_->start(session.listen(
+      {.on_lost = restart, .on_granted = restart, .on_refused = refuse, .last_write = [writer = writer_] {
+         return writer->farewell();
+       }}));
 }
 
 Registration::~Registration() { writer_->close(); }

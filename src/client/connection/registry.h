@@ -44,6 +44,7 @@ class Registry {
   void unfollow(FollowerId id);
   // The follower has all changes that were acknowledged before this time. Instant() before its first instance set.
   Instant confirmed(FollowerId id) const;
+  Api& api() const { return api_; }
 
  private:
   struct Foreign;

@@ -65,7 +65,7 @@ TEST_F(RegistryTest, InstanceAppearsAndVanishesTogetherWithItsChecks) {
   EXPECT_EQ(views(), Views{"80 critical;"});
   self.reset();
   EXPECT_EQ(views(), Views{""});
-  EXPECT_EQ(etcd_.revision(), before + 2);
+  EXPECT_EQ(etcd_.revision(), before + 3);  // the second revision marks the instance as leaving
   EXPECT_EQ(etcd_.keys(), 0u);
 }
 
@@ -106,6 +106,7 @@ TEST_F(RegistryTest, EachChangeSurvivesEachFault) {
     self->set_status(Status::Critical, "");
     const Views seen = views();
     EXPECT_TRUE(!seen.empty() && seen.back() == "80 critical;");
+    etcd_.fail_next("Txn", Fault::None);  // the farewell
     fail_next_write(fault);
     self.reset();
     EXPECT_EQ(views(), Views{""});

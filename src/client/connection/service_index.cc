@@ -18,12 +18,15 @@ registry::Source source_of(const Item& item) { return {.key = std::string(item.k
 
 RangeRequest keys_below(const std::string& prefix) { return {.key = prefix, .range_end = prefix_end(prefix)}; }
 
-// Returns the worst status of the checks whose elements of `failures` start with `owner`.
-registry::Status worst_status(const std::set<std::string>& failures, const std::string& owner) {
+enum class Failure : uint8_t { None, Warning, Silent, Critical };  // from best to worst
+
+// Returns the worst of the checks whose elements of `failures` start with `owner`.
+Failure worst_failure(const std::set<std::string>& failures, const std::string& owner) {
   const auto worst = failures.lower_bound(owner);
-  if (worst == failures.end() || !worst->starts_with(owner)) return registry::Status::Passing;
-  const bool critical = std::string_view(*worst).substr(owner.size()).starts_with("critical");
-  return critical ? registry::Status::Critical : registry::Status::Warning;
+  if (worst == failures.end() || !worst->starts_with(owner)) return Failure::None;
+  const std::string_view status = std::string_view(*worst).substr(owner.size());
+  if (status.starts_with("critical")) return Failure::Critical;
+  return status.starts_with("silent") ? Failure::Silent : Failure::Warning;
 }
 
 }  // namespace
@@ -65,7 +68,23 @@ std::vector<RangeRequest> ServiceIndex::take_ranges_of_node() {
 
 // ---- Keys ---------------------------------------------------------------------------------------
 
+void ServiceIndex::note_deletion(const Item& deleted) {
+  if (deleted.mod_revision() != finder_revision_) end_revision();
+  finder_revision_ = deleted.mod_revision();
+  finder_.add_deletion(deleted.key());
+  if (!deleted.key().starts_with(prefix_)) return;
+  const auto last = instances_.find(std::string(deleted.key().substr(prefix_.size())) + '/');
+  if (last == instances_.end()) return;
+  if (auto service = decode_instance(last->second)) finder_.add_instance(*std::move(service), last->second.has_lease());
+}
+
+void ServiceIndex::end_revision() {
+  for (const registry::Service& each : finder_.finish())
+    deregistered_.put(Item(KeyValue{.key = InstanceSet::path_of(each.node, each.id)}));
+}
+
 void ServiceIndex::apply(const TableChange& change) {
+  if (change.deleted) note_deletion(change.item);
   const std::string_view key = change.item.key();
   if (key.starts_with(prefix_)) {
     apply_own(key.substr(prefix_.size()), change);
@@ -106,7 +125,8 @@ void ServiceIndex::apply_check(std::string_view node_name, const TableChange& ch
   if (!change.deleted) {
     const auto check = registry::decode_check(source_of(change.item), change.item.value());
     if (check && check->status != registry::Status::Passing) {
-      now = fmt::format("{}/{}{}", registry::segment(check->service_id), status_name(check->status), key);
+      now = fmt::format("{}/{}{}", registry::segment(check->service_id),
+                        is_silent(*check) ? "silent" : status_name(check->status), key);
     }
   }
   const auto old = node.checks.find(key);
@@ -189,14 +209,18 @@ std::optional<InstanceEntry> ServiceIndex::entry_at(const std::string& path) con
   std::optional<registry::Service> service = found == instances_.end() ? std::nullopt : decode_instance(found->second);
   if (!service) return std::nullopt;
   const Node& node = nodes_.find(first_segment(path))->second;
-  const registry::Status own = worst_status(node.failures, registry::segment(service->id) + '/');
+  const Failure failure =
+      std::max(worst_failure(node.failures, registry::segment(service->id) + '/'), worst_failure(node.failures, "/"));
   InstanceEntry entry{.node = std::move(service->node),
                       .id = std::move(service->id),
                       .address = std::move(service->address),
                       .port = service->port,
                       .zone = std::move(service->zone),
                       .tags = std::move(service->tags),
-                      .status = std::max(own, worst_status(node.failures, "/"))};
+                      .weight = failure == Failure::Warning ? service->warning_weight : service->weight,
+                      .silent = failure == Failure::Silent};
+  if (failure != Failure::None)
+    entry.status = failure == Failure::Warning ? registry::Status::Warning : registry::Status::Critical;
   if (entry.address.empty()) entry.address = node.address.value_or(service->node_address);
   for (const auto& [name, value] : service->meta) entry.meta.push_back({name, value});
   return entry;
@@ -216,8 +240,11 @@ bool ServiceIndex::update(InstanceSet& instances) {
       outdated_.erase(outdated_.begin());
     }
   }
-  if (outdated_.empty()) cursor_.clear();
-  return outdated_.empty();
+  if (!outdated_.empty()) return false;
+  cursor_.clear();
+  end_revision();
+  instances.deregistered() = std::exchange(deregistered_, {});
+  return true;
 }
 
 }  // namespace witan::client

@@ -13,6 +13,7 @@
 #include "client/connection/messages.h"
 #include "client/connection/table.h"
 #include "foundation/env/loop.h"
+#include "services/registry/absence.h"
 #include "services/registry/records.h"
 
 namespace witan::client {
@@ -49,10 +50,15 @@ class ServiceIndex {
   struct Node {
     std::optional<std::string> address;  // null: the node has no key
     Map<std::string> checks;             // by key: the element of `failures`
-    // "<instance id>/<status><key>". The id is empty for a check of the node, and "critical" precedes "warning".
+    // "<instance id>/<status><key>". The id is empty for a check of the node. A critical check that is silent has the
+    // status "silent", so that the statuses sort from the worst.
     std::set<std::string> failures;
   };
 
+  // Passes a deletion to finder_, before the index forgets the key.
+  void note_deletion(const Item& deleted);
+  // Moves the results of finder_ to deregistered_.
+  void end_revision();
   void apply_own(std::string_view names, const TableChange& change);
   void apply_foreign(const TableChange& change);
   void apply_check(std::string_view node_name, const TableChange& change);
@@ -72,7 +78,10 @@ class ServiceIndex {
   Map<Node> nodes_;                 // by segment: the nodes of instances_
   std::set<std::string, std::less<>> unread_nodes_;
   std::set<std::string> outdated_;  // prefixes of the paths whose entries in the instance set may be outdated
-  std::string cursor_;              // the outdated paths below this path are updated
+  registry::DeregistrationFinder finder_;
+  Revision finder_revision_ = 0;
+  Table deregistered_;  // for the next complete update
+  std::string cursor_;  // the outdated paths below this path are updated
 };
 
 }  // namespace witan::client

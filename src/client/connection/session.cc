@@ -37,9 +37,9 @@ Session::Session(Api& api, const SessionOptions& options)
 
 Session::~Session() {
   api_.sessions_.erase(id_);
+  if (lease_ != 0) revoke_in_order();
   listeners_.clear();
   cancel_timers();
-  if (lease_ != 0) revoke(lease_);
 }
 
 void Session::with_lease(Duration timeout, Function<void(Result<LeaseId>)> done) {
@@ -159,10 +159,22 @@ void Session::revoke(LeaseId lease) {
   api_.revoke({.id = lease}, seconds(ttl_), [](const Result<LeaseRevokeResponse>&) {});
 }
 
+void Session::revoke_in_order() {
+  std::vector<TxnRequest> writes;
+  for (const auto& [id, listener] : listeners_) {
+    std::optional<TxnRequest> write = listener->last_write ? listener->last_write() : std::nullopt;
+    if (write) writes.push_back(*std::move(write));
+  }
+  api_.revoke_after(writes, lease_, seconds(ttl_));
+}
+
 void Session::close() {
   if (std::exchange(closed_, true)) return;
   cancel_timers();
-  if (lease_ != 0) lose(Revoke::Yes);
+  if (lease_ != 0) {
+    revoke_in_order();
+    lose(Revoke::No);
+  }
   queue_->close();
   end_waits();
 }

@@ -62,6 +62,8 @@ class Session {
     // A grant has failed, and only an operator can cure the cause: the password, the certificate or the rights. The
     // session keeps asking, and calls this function after each such failure. Optional.
     Function<void(const Error&)> on_refused = nullptr;
+    // The session ends in order. Returns a transaction that should precede the revocation of the lease. Optional.
+    Function<std::optional<TxnRequest>()> last_write = nullptr;
   };
   using ListenerId = uint64_t;  // never 0
   ListenerId listen(LeaseListener listener);
@@ -93,6 +95,8 @@ class Session {
   enum class Revoke : uint8_t { No, Yes };
   void lose(Revoke revoke_it);
   void revoke(LeaseId lease);
+  // Revokes lease_ at the end of the session, after the last writes of the listeners.
+  void revoke_in_order();
   void set_timer(Instant when, void (Session::*step)());
   void cancel_timers();
   template <class Callback, class Argument>

@@ -134,7 +134,8 @@ Item::Item(const KeyValue& kv) : bytes_(Blob::uninitialized(sizeof(Numbers) + kv
   const Numbers numbers{.create_revision = kv.create_revision,
                         .mod_revision = kv.mod_revision,
                         .version = kv.version,
-                        .key_size = kv.key.size()};
+                        .key_size = static_cast<uint32_t>(kv.key.size()),
+                        .has_lease = kv.lease != 0 ? 1U : 0U};
   char* out = bytes_.mutable_data();
   std::memcpy(out, &numbers, sizeof numbers);
   out = std::ranges::copy(kv.key, out + sizeof numbers).out;

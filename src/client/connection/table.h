@@ -26,6 +26,7 @@ class Item {
   Revision create_revision() const { return numbers().create_revision; }
   Revision mod_revision() const { return numbers().mod_revision; }
   int64_t version() const { return numbers().version; }
+  bool has_lease() const { return numbers().has_lease != 0; }
 
   friend bool operator==(const Item& a, const Item& b) { return a.bytes_ == b.bytes_; }
 
@@ -35,7 +36,8 @@ class Item {
     Revision create_revision;
     Revision mod_revision;
     int64_t version;
-    uint64_t key_size;
+    uint32_t key_size;
+    uint32_t has_lease;  // a bool would leave padding, which operator== would compare
   };
   Numbers numbers() const;
 

@@ -16,6 +16,10 @@ void Troubles::extend(std::optional<Series>& series, Duration lasting, const Err
   if (now - series->first_failure < lasting) return;
   if (series->last_report && now - *series->last_report < kReportInterval) return;
   series->last_report = now;
+  report(error);
+}
+
+void Troubles::report(const Error& error) {
   for (auto& [id, listener] : listeners_) listener(error);
 }
 

@@ -44,6 +44,8 @@ class Troubles {
   void on_full_quota(const Error& error) { extend(refusals_, kLastingFullQuota, error); }
   // An attempt reached no member that works.
   void on_outage(const Error& error) { extend(outage_, kLastingOutage, {Code::Unavailable, error.message}); }
+  // Reports an event at once. The caller limits the repetitions.
+  void report(const Error& error);
   // A member has served a request. Refusals still count, because rights differ from key to key.
   void on_served() { outage_.reset(); }
 

@@ -2,10 +2,10 @@ witan_module(
   NAME client/library
   SOURCES cache.cc client.cc client_config.cc counter.cc election.cc engine.cc engines.cc group.cc
           holding.cc lease_stops.cc mutex.cc registry.cc session.cc testing.cc transaction.cc troubles.cc
-          context_options.cc context.cc endings.cc keys.cc
+          context_options.cc context.cc endings.cc keys.cc instance_cache.cc policy_follower.cc
   HEADERS access.h boot_clock.h client_config.h engine.h engines.h holding_state.h lease_stops.h session_state.h
           signals_blocked.h transaction_state.h user_code.h watch_state.h context_options.h
-          change_subscription.h entries.h view_waits.h
+          change_subscription.h entries.h view_waits.h detached_threads.h instance_cache.h policy_follower.h
   TESTS cache_test.cc client_config_test.cc counter_test.cc library_test.cc registry_test.cc callback_forms_test.cc
   DEPS foundation/base foundation/env services/registry client/connection foundation/os
   LIBS Threads::Threads

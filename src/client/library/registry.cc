@@ -11,8 +11,10 @@
 #include "client/connection/picker.h"
 #include "client/connection/registration.h"
 #include "client/connection/registry.h"
+#include "client/library/access.h"
 #include "client/library/boot_clock.h"
 #include "client/library/engine.h"
+#include "client/library/policy_follower.h"
 #include "client/library/session_state.h"
 #include "client/library/view_waits.h"
 #include "foundation/os/machine.h"
@@ -69,6 +71,7 @@ struct NumberedInstanceSet {
   uint64_t number = 0;
   client::InstanceSet instances;
   std::optional<Error> lost_access;  // if set, the instance set is empty
+  bool from_cache = false;
 
   ServiceView view() const {
     ServiceView view{.number = number, .instances = {}};
@@ -133,7 +136,7 @@ void LatestInstances::set(const Result<client::InstanceSet>& found) {
     current = std::make_shared<const NumberedInstanceSet>(
         NumberedInstanceSet{.number = current->number + 1, .lost_access = refusal});
   }
-  if (!found || (has_instances && found->version() == current->instances.version())) return;
+  if (!found || (has_instances && !current->from_cache && found->version() == current->instances.version())) return;
   current = std::make_shared<const NumberedInstanceSet>(NumberedInstanceSet{current->number + 1, *found});
 }
 
@@ -141,19 +144,36 @@ void LatestInstances::set(const Result<client::InstanceSet>& found) {
 class ServiceState {
  public:
   ServiceState(std::shared_ptr<RegistryState> source, std::string name, ServiceOptions options,
-               std::vector<std::shared_ptr<ServiceState>> fallbacks = {})
+               std::vector<std::shared_ptr<ServiceState>> fallbacks = {}, FollowPolicy policy = {})
       : source_(std::move(source)), name_(std::move(name)), options_(std::move(options)),
-        fallbacks_(std::move(fallbacks)), picker_(Rng(os::random_seed()), options_.zone) {
+        fallbacks_(std::move(fallbacks)), cache_(policy.cache),
+        picker_(Rng(os::random_seed()), options_.zone,
+                policy.weighted ? client::Picker::Shares::Weighted : client::Picker::Shares::Equal) {
     if (engine().forked()) return;
-    source_->run([latest = latest_, service = name_](client::Registry& all) {
-      latest->follower = all.follow(service, [latest](const auto& found) {
+    // An empty file is no reason to start without the registry.
+    if (policy.cached && policy.cached->usable().size() > 0) {
+      latest_->current = std::make_shared<const NumberedInstanceSet>(
+          NumberedInstanceSet{.number = 1, .instances = *policy.cached, .from_cache = true});
+    }
+    source_->run([latest = latest_, service = name_, policy = std::move(policy)](client::Registry& all) {
+      PolicyFollower::OnChange on_change = [latest](const Result<client::InstanceSet>& found) {
         latest->set(found);
         latest->waits.notify();
-      });
+      };
+      if (policy.guard || policy.cache || policy.cached) {
+        auto follower = std::make_unique<PolicyFollower>(all.api(), service, policy, std::move(on_change));
+        on_change = [follower = std::move(follower)](const Result<client::InstanceSet>& found) {
+          follower->update(found);
+        };
+      }
+      latest->follower = all.follow(service, std::move(on_change));
     });
   }
   ~ServiceState() {
-    if (!engine().forked()) source_->run([latest = latest_](client::Registry& all) { all.unfollow(latest->follower); });
+    if (engine().forked()) return;
+    source_->run([latest = latest_](client::Registry& all) { all.unfollow(latest->follower); });
+    // The exit of the process waits for this callback, so that a short program leaves its file behind.
+    if (cache_) engine().call_back([cache = *cache_] { cache.wait(seconds(1)); });
   }
   ServiceState(const ServiceState&) = delete;
   ServiceState& operator=(const ServiceState&) = delete;
@@ -180,6 +200,24 @@ class ServiceState {
   ServiceView view() const {
     if (engine().forked()) return {};
     return latest_->get()->view();
+  }
+
+  ServiceCondition condition() const {
+    if (engine().forked()) return {};
+    const auto current = latest_->get();
+    ServiceCondition made{
+        .kept = {}, .from_cache = current->from_cache, .cache_problem = cache_ ? cache_->problem() : ""};
+    for (client::InstanceEntry& entry : current->instances.entries()) {
+      if (entry.kept_until_ms != 0) made.kept.push_back(instance_of(std::move(entry)));
+    }
+    return made;
+  }
+
+  Result<client::InstanceSet> confirmed_instances() const {
+    const auto current = latest_->get();
+    if (current->lost_access) return *current->lost_access;
+    if (current->number == 0 || current->from_cache) return fail(Code::Unavailable, "the registry is not read yet");
+    return current->instances;
   }
 
   Duration age() const {
@@ -270,22 +308,52 @@ class ServiceState {
   const std::string name_;
   const ServiceOptions options_;
   const std::vector<std::shared_ptr<ServiceState>> fallbacks_;
+  const std::optional<InstanceCache> cache_;
   const std::shared_ptr<LatestInstances> latest_ = std::make_shared<LatestInstances>();
   std::mutex picker_mutex_;  // the loop never takes this mutex
   client::Picker picker_;
 };
+
+// The private parts of the handles, for witan/service_policy.h.
+struct RegistryAccess {
+  static Service service(const Registry& source, std::string name, ServiceOptions options,
+                         const std::vector<Service>& fallbacks, FollowPolicy policy) {
+    std::vector<std::shared_ptr<ServiceState>> states;
+    states.reserve(fallbacks.size());
+    for (const Service& one : fallbacks) states.push_back(one.state_);
+    return Service(std::make_shared<ServiceState>(source.state_, std::move(name), std::move(options), std::move(states),
+                                                  std::move(policy)));
+  }
+  static const ServiceState& state(const Service& service) { return *service.state_; }
+  static Registration registration(const Session& session, const client::RegistrationEntry& entry) {
+    return Registration(std::make_shared<RegistrationState>(Access::state(session), entry));
+  }
+};
+
+Service follow_with(const Registry& source, std::string name, FollowPolicy policy) {
+  return RegistryAccess::service(source, std::move(name), {}, {}, std::move(policy));
+}
+
+Result<client::InstanceSet> confirmed_instances(const Service& service) {
+  return RegistryAccess::state(service).confirmed_instances();
+}
 
 }  // namespace library
 
 std::string Instance::endpoint() const { return env::Address{address, port}.text(); }
 
 Registration::Registration(const Session& session, const std::string& service, const Instance& instance,
-                           const Probe& probe) {
-  const client::RegistrationEntry entry{.service = library::record_of(service, instance),
-                                        .probe = library::record_of(probe, instance.endpoint()),
-                                        .status = library::status_of(instance.health),
-                                        .token = os::random_seed()};
-  state_ = std::make_shared<library::RegistrationState>(session.state_, entry);
+                           const Probe& probe)
+    : Registration(register_with_weight(session, service, instance, 1, probe)) {}
+
+Registration register_with_weight(const Session& session, const std::string& service, const Instance& instance,
+                                  uint16_t weight, const Probe& probe) {
+  client::RegistrationEntry entry{.service = library::record_of(service, instance),
+                                  .probe = library::record_of(probe, instance.endpoint()),
+                                  .status = library::status_of(instance.health),
+                                  .token = os::random_seed()};
+  entry.service.weight = weight;
+  return library::RegistryAccess::registration(session, entry);
 }
 
 void Registration::set_health(Health health, std::string note) const {
@@ -310,13 +378,21 @@ Service::Service(const Registry& source, std::string name, ServiceOptions option
     : state_(std::make_shared<library::ServiceState>(source.state_, std::move(name), std::move(options))) {}
 
 Service::Service(const Registry& source, std::string name, ServiceOptions options,
-                 const std::vector<Service>& fallbacks) {
-  std::vector<std::shared_ptr<library::ServiceState>> states;
-  states.reserve(fallbacks.size());
-  for (const Service& one : fallbacks) states.push_back(one.state_);
-  state_ =
-      std::make_shared<library::ServiceState>(source.state_, std::move(name), std::move(options), std::move(states));
+                 const std::vector<Service>& fallbacks)
+    : Service(library::RegistryAccess::service(source, std::move(name), std::move(options), fallbacks, {})) {}
+
+Result<Service> follow_service(const Registry& source, std::string name, ServiceOptions options,
+                               const ServicePolicy& policy, const std::vector<Service>& fallbacks) {
+  library::FollowPolicy checked{.weighted = policy.weighted};
+  if (policy.guard) {
+    checked.guard = {policy.guard->share_percent, policy.guard->limit, policy.guard->window};
+    TRY(checked.guard->check());
+  }
+  if (!policy.cache_file.empty()) checked.cached = checked.cache.emplace(policy.cache_file, name).read();
+  return library::RegistryAccess::service(source, std::move(name), std::move(options), fallbacks, std::move(checked));
 }
+
+ServiceCondition condition_of(const Service& service) { return library::RegistryAccess::state(service).condition(); }
 
 Result<ServiceView> Service::next(const ServiceView& known, const Wait& wait) const {
   return state_->next(known, wait);

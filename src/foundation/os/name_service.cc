@@ -107,4 +107,21 @@ std::string own_address_towards(const std::string& host) {
   return {};
 }
 
+bool takes_connections(const env::Address& address, Duration timeout) {
+  const addrinfo hints{.ai_socktype = SOCK_STREAM};
+  addrinfo* first = nullptr;
+  const int error = ::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &first);
+  if (error != 0) return false;
+  const timeval limit{.tv_sec = timeout / seconds(1), .tv_usec = timeout % seconds(1) / std::chrono::microseconds(1)};
+  bool is_connected = false;
+  for (const addrinfo* each = first; each != nullptr && !is_connected; each = each->ai_next) {
+    const Descriptor probe(::socket(each->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    if (probe.get() < 0) continue;
+    ::setsockopt(probe.get(), SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);  // also limits connect()
+    is_connected = ::connect(probe.get(), each->ai_addr, each->ai_addrlen) == 0;
+  }
+  ::freeaddrinfo(first);
+  return is_connected;
+}
+
 }  // namespace witan::os

@@ -27,5 +27,7 @@ std::vector<std::string> names_of_address(const std::string& address);
 // Returns the address from which this machine would reach `host`, unless that is a loopback address. Sends no packet
 // to the host.
 std::string own_address_towards(const std::string& host);
+// Whether a connection of TCP to one of the host's addresses succeeds within `timeout`. Closes the connection at once.
+bool takes_connections(const env::Address& address, Duration timeout);
 
 }  // namespace witan::os

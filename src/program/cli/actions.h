@@ -15,7 +15,6 @@ int act(const Client& client, const ClientCommand& command, const Delete& option
 int act(const Client& client, const ClientCommand& command, const WatchKeys& options);
 int act(const Client& client, const ClientCommand& command, const Observe& options);
 int act(const Client& client, const ClientCommand& command, const Hold& options);
-int act(const Client& client, const ClientCommand& command, const ListServices& options);
 int act(const Client& client, const ClientCommand& command, const RunSubcommand& subcommand);
 
 // Prints "witan: cannot <task>: <error>", with the endpoints and the next step if no server answered. Returns kError.

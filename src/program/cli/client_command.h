@@ -82,16 +82,10 @@ struct Observe {
   std::string name;
 };
 
-// `witan services`.
-struct ListServices {
-  std::string name;       // empty: all services
-  bool problems = false;  // print the unreadable keys instead
-};
-
 struct ClientCommand {
   Connection connection{};
   bool json = false;  // print objects of JSON, one a line
-  std::variant<Get, Put, Delete, WatchKeys, Hold, Observe, ListServices, RunSubcommand> action{};
+  std::variant<Get, Put, Delete, WatchKeys, Hold, Observe, RunSubcommand> action{};
 };
 
 // Runs the command and returns the exit code of the process. Called once, on the main thread, before other threads are

@@ -7,12 +7,24 @@
 
 #include "foundation/wire/json.h"
 #include "program/cli/actions.h"
+#include "program/cli/follow_service.h"
 #include "program/cli/key_text.h"
 #include "program/cli/status.h"
 #include "services/registry/catalog.h"
 
 namespace witan::cli {
 namespace {
+
+constexpr std::string_view kServicesHelp = R"(Examples:
+  witan services
+      prints each instance with its address, its health, and the members that run its checks
+  witan services --json
+      prints an object for each instance, which also has its tags, its key and the output of its checks
+  witan services --problems
+      prints each key of the registry that readers skip, a tab and the reason
+  witan services web --follow web.json --guard --reload 'kill -HUP 4711'
+      keeps the usable instances in a file of JSON until a signal, also if most of them expire or vanish at once
+)";
 
 struct RegistryCopy {
   registry::Catalog catalog;
@@ -98,30 +110,62 @@ int print_unreadable(const registry::Catalog& catalog, bool json) {
   return lines.empty() ? kDone : kUnreadable;
 }
 
-}  // namespace
-
-int act(const Client& client, const ClientCommand& command, const ListServices& options) {
+int list_services(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  const std::string name = arguments.text("NAME");
   Result<RegistryCopy> copy = read_registry(client, {std::string(registry::kRoot)});
   // A caller without credentials is denied with Invalid.
   const bool is_denied = !copy && (copy.error().code == Code::Refused || copy.error().code == Code::Invalid);
-  if (is_denied && !options.name.empty()) copy = read_registry(client, prefixes_of_service(options.name));
+  if (is_denied && !name.empty()) copy = read_registry(client, prefixes_of_service(name));
   if (!copy) return fail_reading(command, "read the registry", copy.error());
   const registry::Catalog& catalog = copy->catalog;
-  if (options.problems) return print_unreadable(catalog, command.json);
+  if (arguments.has("--problems")) return print_unreadable(catalog, command.json);
   if (const size_t count = catalog.problems().size(); count > 0) {
     std::fprintf(stderr, "witan: unreadable keys in the registry: %zu; see `witan services --problems`\n", count);
   }
   std::vector<registry::Instance> instances;
-  if (options.name.empty()) {
+  if (name.empty()) {
     for (const registry::ServicePtr& service : catalog.services()) instances.push_back(catalog.instance(service));
-  } else if (instances = catalog.instances(options.name); instances.empty()) {
-    std::fprintf(stderr, "witan: the service %s has no instance\n", one_line_of(options.name).c_str());
+  } else if (instances = catalog.instances(name); instances.empty()) {
+    std::fprintf(stderr, "witan: the service %s has no instance\n", one_line_of(name).c_str());
     return kMissing;
   }
   if (!command.json) return print_now(instance_table(instances, *copy));
   std::string lines;
   for (const registry::Instance& instance : instances) lines += instance_json(instance, *copy) + "\n";
   return print_now(lines);
+}
+
+int run_services(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  if (arguments.has("NAME") && arguments.has("--problems")) return fail_usage("NAME excludes --problems");
+  if (arguments.has("--follow")) {
+    if (arguments.text("NAME").empty()) return fail_usage("--follow needs the name of a service");
+    return follow_service_file(client, command, arguments);
+  }
+  for (const auto& [flag, values] : arguments.texts) {
+    if (flag != "NAME" && flag != "--problems") return fail_usage(flag + " needs --follow");
+  }
+  return list_services(client, command, arguments);
+}
+
+}  // namespace
+
+CommandFamily services_command() {
+  using enum Parameter::Kind;
+  const Subcommand only{
+      .name = "",
+      .summary = "Print the instances of services and their health.",
+      .help = kServicesHelp,
+      .parameters = {{"NAME", Text, "the service (default: all)"},
+                     {"--problems", Switch, "print the unreadable keys of the registry"},
+                     {"--follow", Name, "keep the usable instances in this file", "FILE"},
+                     {"--reload", Name, "a shell command that runs after each change of the file", "COMMAND"},
+                     {"--limit", Duration, "longest time of that command (default 10s)", "DURATION", false, 1},
+                     {"--guard", Switch, "keep instances if too many are lost at once; the next flags imply it"},
+                     {"--guard-share", Number, "the guard acts above this share (default 50)", "PERCENT", false, 0, 99},
+                     {"--guard-window", Duration, "time within which losses count together (default 30s)", "DURATION"},
+                     {"--guard-limit", Duration, "time for which an instance is kept (default 5m)", "DURATION"}},
+      .run = run_services};
+  return {.name = "services", .summary = only.summary, .subcommands = {only}};
 }
 
 }  // namespace witan::cli

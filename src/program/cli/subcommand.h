@@ -72,6 +72,8 @@ struct CommandFamily {
   bool connects = true;  // false: the commands work on files, and have no flags for a connection
 };
 
+CommandFamily services_command();
+CommandFamily register_command();
 CommandFamily init_command();
 CommandFamily cluster_commands();
 CommandFamily context_commands();

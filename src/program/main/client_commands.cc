@@ -24,9 +24,9 @@ constexpr std::string_view kExitCodesHelp = R"(Exit codes:
        member: the member does not exist; quota: the prefix has no quota
   124  lock, elect, group join, task wait, placement show, placement drain: the time of --wait has passed
   125  lock, elect: the lock or the leadership was lost, and the program was stopped
-  126  lock, elect, task work, group join, placement join: the program cannot be executed
-  127  lock, elect, task work, group join, placement join: the program does not exist
-Otherwise, lock and elect return the exit code of the program, and 128 + N if signal N ended the program.
+  126  lock, elect, register, task work, group join, placement join: the program cannot be executed
+  127  lock, elect, register, task work, group join, placement join: the program does not exist
+Otherwise, lock, elect and register return the exit code of the program, and 128 + N if signal N ended the program.
 placement join and controller return 128 + N after a second signal N.
 )";
 
@@ -95,15 +95,6 @@ constexpr std::string_view kElectHelp = R"(Examples:
       prints the value of the leader and of each later leader until Ctrl-C
 
 `etcdctl elect` and etcd's Go package `concurrency` take part in the same elections.
-)";
-
-constexpr std::string_view kServicesHelp = R"(Examples:
-  witan services
-      prints each instance with its address, its health, and the members that run its checks
-  witan services --json
-      prints an object for each instance, which also has its tags, its key and the output of its checks
-  witan services --problems
-      prints each key of the registry that readers skip, a tab and the reason
 )";
 
 Result<Duration> read_duration(std::string_view flag, const std::string& text, Duration least) {
@@ -190,10 +181,7 @@ std::vector<const CLI::App*> ClientCommands::declare(CLI::App& app) {
       elect->add_option("--value", value_, "tells others how to reach this leader (default: host name)");
   elect->add_flag("--observe", observe_, "do not take part; print the value of each leader")->excludes(value);
 
-  CLI::App* services = add(app, "services", "Print the instances of services and their health.", kServicesHelp);
-  CLI::Option* service = services->add_option("NAME", key_, "the service (default: all)");
-  services->add_flag("--problems", problems_, "print the unreadable keys of the registry")->excludes(service);
-  std::vector<const CLI::App*> commands = {get, put, erase, watch, lock, elect, services};
+  std::vector<const CLI::App*> commands = {get, put, erase, watch, lock, elect};
   for (const cli::CommandFamily& family : families_) commands.push_back(add_family(app, family));
   return commands;
 }
@@ -225,15 +213,16 @@ const cli::Subcommand* ClientCommands::find_subcommand(std::string_view family, 
 }
 
 Result<cli::RunSubcommand> ClientCommands::read_subcommand(const CLI::App& family) const {
-  const CLI::App& part = *family.get_subcommands().front();
+  const bool has_parts = !family.get_subcommands().empty();
+  const CLI::App& part = has_parts ? *family.get_subcommands().front() : family;
   const CLI::App& command = part.get_subcommands().empty() ? part : *part.get_subcommands().front();
   const std::string name = &command == &part ? part.get_name() : part.get_name() + ' ' + command.get_name();
-  const cli::Subcommand& subcommand = *find_subcommand(family.get_name(), name);
+  const cli::Subcommand& subcommand = *find_subcommand(family.get_name(), has_parts ? name : "");
   cli::Arguments arguments = TRY(read_arguments(command, subcommand));
   if (program_) arguments.program = *program_;
   if (arguments.program.empty() && (program_ || subcommand.program == cli::Subcommand::Program::Required)) {
-    return fail(Code::Invalid,
-                fmt::format("a program must follow --; see witan {} {} --help", family.get_name(), command.get_name()));
+    return fail(Code::Invalid, fmt::format("a program must follow --; see witan {}{} --help", family.get_name(),
+                                           has_parts ? ' ' + name : ""));
   }
   return cli::RunSubcommand{.run = subcommand.run, .arguments = std::move(arguments)};
 }
@@ -241,6 +230,7 @@ Result<cli::RunSubcommand> ClientCommands::read_subcommand(const CLI::App& famil
 void ClientCommands::take_program(std::vector<std::string>& arguments) {
   if (arguments.size() < 2) return;
   const cli::Subcommand* subcommand = find_subcommand(arguments[0], arguments[1]);
+  if (subcommand == nullptr) subcommand = find_subcommand(arguments[0], "");
   const bool takes_program = subcommand != nullptr && subcommand->program != cli::Subcommand::Program::None;
   if (!takes_program && arguments[0] != "lock" && arguments[0] != "elect") return;
   const auto marker = std::ranges::find(arguments, "--");
@@ -268,17 +258,12 @@ Result<cli::ClientCommand> ClientCommands::read(const CLI::App& command,
   const std::string name = command.get_name();
   cli::ClientCommand out{.json = json_};
   if (connects(name)) out.connection = TRY(connection_.read(variables));
-  if (!command.get_subcommands().empty()) {
+  if (!command.get_subcommands().empty() || find_subcommand(name, "") != nullptr) {
     out.action = TRY(read_subcommand(command));
     return out;
   }
-  if (const cli::Subcommand* only = find_subcommand(name, "")) {
-    cli::Arguments arguments = TRY(read_arguments(command, *only));
-    out.action = cli::RunSubcommand{.run = only->run, .arguments = std::move(arguments)};
-    return out;
-  }
   // An empty prefix matches all keys. `delete` refuses it, because an unset variable in a script must not delete them.
-  const bool may_be_empty = (prefix_ && name != "delete") || name == "services";
+  const bool may_be_empty = prefix_ && name != "delete";
   if (key_.empty() && !may_be_empty) return fail(Code::Invalid, "the first argument must not be empty");
   if (name == "get") {
     out.action = cli::Get{.key = key_,
@@ -292,8 +277,6 @@ Result<cli::ClientCommand> ClientCommands::read(const CLI::App& command,
     out.action = cli::Delete{.key = key_, .prefix = prefix_};
   } else if (name == "watch") {
     out.action = cli::WatchKeys{.key = key_, .prefix = prefix_, .from = from_};
-  } else if (name == "services") {
-    out.action = cli::ListServices{.name = key_, .problems = problems_};
   } else if (observe_) {
     if (program_) return fail(Code::Invalid, "--observe only prints the leaders: remove the program");
     out.action = cli::Observe{.name = key_};

@@ -54,7 +54,6 @@ class ClientCommands {
   std::string ttl_ = "10s";
   std::string wait_;
   bool observe_ = false;
-  bool problems_ = false;
   // The first word for misplaced_program(). CLI11 would split [a,[b]] for a vector, with unlimited recursion.
   std::string misplaced_program_;
   std::optional<std::vector<std::string>> program_{};  // none: there is no --

@@ -58,6 +58,8 @@ class AgentProcess {
     options.registry.name = config_.name;
     options.registry.address = own.address;
     options.registry.seed = os::random_seed();
+    options.guarded_services = own.guarded_services;
+    options.guard = own.guard;
     options.is_guest = config_.tls.peers.is_guest();
     if (own.auto_encrypt) {
       options.certificate_path = config_.tls.self_signed.front().certificate;

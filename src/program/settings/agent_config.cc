@@ -8,6 +8,7 @@
 #include "foundation/os/files/contexts.h"
 #include "program/settings/address_template.h"
 #include "program/settings/cluster_settings.h"
+#include "program/settings/guard_settings.h"
 #include "program/settings/tls_settings.h"
 #include "services/discovery/definitions.h"
 
@@ -81,6 +82,7 @@ std::vector<Setting> make_agent_settings() {
        [](Config& c, std::string_view t) { return set_filled_text(c.consul.options.acl.agent_token, t); }},
       with_help("dns-listen", "address for DNS queries, over UDP and TCP (default 127.0.0.1:8600)"),
   };
+  out.insert(out.end(), guard_settings().begin(), guard_settings().end());
   out.insert(out.end(), agent_tls_settings().begin(), agent_tls_settings().end());
   for (const Setting& setting : settings()) {
     const bool is_shared = setting.name.starts_with("dns-") || setting.name.starts_with("log-");

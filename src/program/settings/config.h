@@ -26,6 +26,7 @@
 #include "program/settings/tls_config.h"
 #include "program/settings/values.h"
 #include "services/discovery/options.h"
+#include "services/registry/guard.h"
 
 namespace witan::config {
 
@@ -124,6 +125,8 @@ struct ClientAgentConfig {
   bool leave_on_interrupt = false;
   bool auto_encrypt = false;  // the members sign TlsConfig::self_signed
   std::string context{};      // of --context
+  std::vector<std::string> guarded_services{};
+  registry::GuardRule guard{};
 };
 
 // How a server of `consul agent` finds its cluster.

@@ -14,6 +14,7 @@
 #include "program/settings/consul_rights.h"
 #include "program/settings/consul_settings.h"
 #include "program/settings/definitions_file.h"
+#include "program/settings/guard_settings.h"
 #include "services/discovery/host_or_address.h"
 
 namespace witan::config {
@@ -446,6 +447,7 @@ Result<Config> config_of_agent(AgentSettings agent, bool is_dev, const ConfigSou
   if (!is_dev) TRY(refusals.note(apply_agent_data_dir(config, agent)));
   if (!is_dev) adopt_persisted_tokens(config, agent, sources);
   TRY(apply_environment(config, sources));
+  if (config.client_agent) TRY(apply_environment(config, sources, guard_settings()));
   TRY(read_named_files(config, sources));
   TRY(refusals.note(apply_agent_tls(config, agent, sources)));
   if (const std::string_view obstacle = peer_port_obstacle(config, agent, sources); !obstacle.empty()) {

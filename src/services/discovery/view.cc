@@ -34,8 +34,12 @@ bool View::covers(std::string_view key) const {
 
 void View::set(const Blob& key, store::VersionRef version) {
   const std::string_view name = key;
-  if (const store::VersionRef before = find(name)) index(name, *before, false);
+  if (const store::VersionRef before = find(name)) {
+    index(name, *before, false);
+    if (!version) deregistrations_.on_deleted(name, *before);
+  }
   if (version) {
+    deregistrations_.on_put(name);
     index(name, *version, true);
     const std::optional<std::string> opened = seal_.opened(name, version->value);
     catalog_.put(source_of(name, *version), opened ? std::string_view(*opened) : version->value.view());
@@ -98,6 +102,7 @@ void View::advance(store::Revision revision) {
     catalog_.observe([this](registry::Subject subject, std::string_view name) { touch(topic_of(subject, name)); });
   }
   revision_ = revision;
+  deregistrations_.end_revision();
   if (last_change_.size() > options_.max_topics) forget_old_topics();
 }
 

@@ -13,6 +13,7 @@
 
 #include "core/store/types.h"
 #include "services/discovery/check_secrets.h"
+#include "services/discovery/deregistrations.h"
 #include "services/discovery/options.h"
 #include "services/discovery/rows.h"
 #include "services/registry/catalog.h"
@@ -77,6 +78,7 @@ class View {
   const CheckSeal& seal() const { return seal_; }
   // The checks of the catalog have their secrets in plain text.
   const registry::Catalog& catalog() const { return catalog_; }
+  const Deregistrations& deregistrations() const { return deregistrations_; }
   const std::string& kv_root() const { return catalog_.settings().kv_root; }
   // Null if the key does not exist.
   store::VersionRef find(std::string_view key) const;
@@ -103,6 +105,7 @@ class View {
   Membership membership_;
   CheckSeal seal_;
   registry::Catalog catalog_;
+  Deregistrations deregistrations_;
   Keys keys_;
   Acls acls_;
   Sessions sessions_;                                         // by key

@@ -201,6 +201,7 @@ std::string encode(const Service& service) {
   out.optional("tags", service.tags).optional("meta", service.meta);
   out.optional("region", service.region).optional("zone", service.zone);
   out.optional("enable_tag_override", service.enable_tag_override).optional("origin", service.origin);
+  out.optional("leaving", service.leaving);
   out.optional("mesh_native", service.native);
   if (service.proxy) write_stored_proxy(out.key("mesh_proxy"), *service.proxy);
   if (service.weight != 1) out.field("weight", service.weight);
@@ -250,23 +251,26 @@ Result<Node> decode_node(Source source, std::string_view value) {
 
 Result<Service> decode_service(Source source, std::string_view value) {
   return decode_json<Service>(value, [&](Json in) {
-    Service service{.name = name_in(in["name"], source.key, 2),
-                    .node = name_in(in["node"], source.key, 1),
-                    .id = name_in(in["id"], source.key, 0),
-                    .node_address = in["node_address"].text(),
-                    .address = in["address"].text(),
-                    .port = in["port"].number<uint16_t>(),
-                    .weight = in["weight"].number<uint16_t>(1),
-                    .warning_weight = in["warning_weight"].number<uint16_t>(1),
-                    .enable_tag_override = in["enable_tag_override"].flag(),
-                    .native = in["mesh_native"].flag(),
-                    .socket_path = in["socket_path"].text(),
-                    .region = in["region"].text(),
-                    .zone = in["zone"].text(),
-                    .tags = in["tags"].texts(),
-                    .meta = in["meta"].text_map(),
-                    .proxy = read_stored_proxy(in["mesh_proxy"]),
-                    .origin = in["origin"].text()};
+    Service service{
+        .name = name_in(in["name"], source.key, 2),
+        .node = name_in(in["node"], source.key, 1),
+        .id = name_in(in["id"], source.key, 0),
+        .node_address = in["node_address"].text(),
+        .address = in["address"].text(),
+        .port = in["port"].number<uint16_t>(),
+        .weight = in["weight"].number<uint16_t>(1),
+        .warning_weight = in["warning_weight"].number<uint16_t>(1),
+        .enable_tag_override = in["enable_tag_override"].flag(),
+        // Other writers may use the name for something else, which must not make their instances unreadable.
+        .leaving = in["leaving"] && in["leaving"].encoded() == "true",
+        .native = in["mesh_native"].flag(),
+        .socket_path = in["socket_path"].text(),
+        .region = in["region"].text(),
+        .zone = in["zone"].text(),
+        .tags = in["tags"].texts(),
+        .meta = in["meta"].text_map(),
+        .proxy = read_stored_proxy(in["mesh_proxy"]),
+        .origin = in["origin"].text()};
     for (const auto& [tag, address] : in["tagged_addresses"].fields()) {
       service.tagged_addresses.emplace(tag,
                                        env::Address{address["address"].text(), address["port"].number<uint16_t>()});

@@ -88,7 +88,8 @@ struct Service {
   uint16_t weight = 1;
   uint16_t warning_weight = 1;
   bool enable_tag_override = false;
-  bool native = false;  // takes the connections of the mesh itself
+  bool leaving = false;  // the writer is about to delete the instance, or to revoke its lease
+  bool native = false;   // takes the connections of the mesh itself
   std::string socket_path;
   std::string region;
   std::string zone;

@@ -7,6 +7,7 @@
 
 #include "api/consul/acl/gate.h"
 #include "api/consul/federation/forwarding.h"
+#include "api/consul/link/guard_facts.h"
 #include "api/consul/link/protocol.h"
 #include "api/consul/prepared/execution.h"
 #include "foundation/wire/dns.h"
@@ -20,13 +21,12 @@ std::string extract_row(const Record& record) {
   return wire::JsonWriter().value(wire::Texts{key_of(record), encode(record)}).take();
 }
 
-// The id is a number, because an instance of another registry may have the same id as another instance. One check
-// carries the status of the instance.
-std::string instance_rows(const registry::Instance& instance, size_t number) {
+// One check carries the status of the instance.
+std::string instance_rows(const registry::Instance& instance, std::string id) {
   const registry::Service& stored = *instance.service;
   const registry::Service service{.name = stored.name,
                                   .node = instance.node->name,
-                                  .id = std::to_string(number),
+                                  .id = std::move(id),
                                   .node_address = instance.node->address,
                                   .address = stored.address,
                                   .port = stored.port,
@@ -79,7 +79,9 @@ Result<Reply> extract(const Request& request, const View& view) {
   }
   auto instances = in_mesh ? view.catalog().mesh_instances(name) : view.catalog().instances(name);
   std::erase_if(instances, [&](const registry::Instance& one) { return !clearance.sees(*one.service); });
-  Reply reply = records_reply(std::move(instances));
+  const bool is_guarded = target.has(kGuardFacts);
+  Reply reply = records_reply(std::move(instances), is_guarded ? RecordIds::Real : RecordIds::Numbered);
+  if (is_guarded) reply.tail += ',' + guard_facts_field(view, name, clearance);
   reply.head.insert(0, head);
   reply.tail += '}';
   return reply;
@@ -99,10 +101,10 @@ bool changed_since(const View& view, const store::KeyRange& topics, std::string_
   return view.changed_after(topics, store::Revision(static_cast<int64_t>(*revision)));
 }
 
-Reply records_reply(std::vector<registry::Instance> instances) {
+Reply records_reply(std::vector<registry::Instance> instances, RecordIds ids) {
   Reply reply{.head = "[", .rows = instances.size(), .tail = "]"};
-  reply.row = [instances = std::move(instances)](size_t i) -> Result<std::string> {
-    return instance_rows(instances[i], i);
+  reply.row = [instances = std::move(instances), ids](size_t i) -> Result<std::string> {
+    return instance_rows(instances[i], ids == RecordIds::Real ? instances[i].service->id : std::to_string(i));
   };
   return reply;
 }

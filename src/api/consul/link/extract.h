@@ -10,8 +10,12 @@ namespace witan::api::consul {
 // The parameters of dns::part_name() select the part. The answer is the text of a dns::Part, with only the fields that
 // DNS shows. Status 204: the part is as it was at the version in the parameter `since`.
 WaitPtr fetch_part(const Request& request, Context& context, Respond respond);
+enum class RecordIds : uint8_t {
+  Numbered,  // an instance of another registry may have the same node and id as another instance
+  Real,      // a guard must recognize an instance in the next part
+};
 // The records of a part with these instances: "[...]".
-Reply records_reply(std::vector<registry::Instance> instances);
+Reply records_reply(std::vector<registry::Instance> instances, RecordIds ids = RecordIds::Numbered);
 
 // Identifies the state of the view, also among several clusters.
 std::string version_of(const View& view);

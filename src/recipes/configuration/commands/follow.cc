@@ -1,23 +1,18 @@
 // `witan config follow`.
-#include <sys/stat.h>
-#include <unistd.h>
-
 #include <condition_variable>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "client/library/boot_clock.h"
-#include "foundation/os/files/replace_file.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
+#include "program/cli/reloaded_file.h"
 #include "program/cli/signal_queue.h"
 #include "program/cli/terminal.h"
 #include "recipes/configuration/commands/commands.h"
@@ -32,15 +27,12 @@ namespace {
 constexpr Duration kFollowTick = seconds(1);  // between two comparisons of the file with its version
 constexpr size_t kFollowedFileMiB = configuration::kMaxVersionBytes >> 20;
 
-// The hidden file beside `path` that exists from before a change of `path` until the reload has succeeded.
-std::string reload_mark_of(std::string path) { return path.insert(path.rfind('/') + 1, ".") + ".witan-reload"; }
-
 // The file and the commands of one follower. The threads of the library share this object with the main thread.
 class FollowedFile {
  public:
   FollowedFile(const ClientCommand& command, const Arguments& arguments)
-      : name_(arguments.text("NAME")), path_(arguments.text("FILE")), json_(command.json), file_(path_, DEFFILEMODE),
-        hooks_(arguments, file_) {}
+      : name_(arguments.text("NAME")), path_(arguments.text("FILE")), json_(command.json),
+        file_(path_, !arguments.text("--reload").empty()), hooks_(arguments, file_.file()) {}
 
   // Starts to follow. `self` must point to this object. Error: the file cannot be replaced.
   Result<> start(const std::shared_ptr<FollowedFile>& self, const Session& session, std::string id);
@@ -54,21 +46,14 @@ class FollowedFile {
   // The callback of the library.
   void on_change(std::shared_ptr<const std::string> bytes, int64_t version);
 
-  // The functions below require mutex_ and a version.
-
-  // Whether the file lacks the bytes of the version, or cannot be read.
-  bool differs();
   // Writes the file and runs the reload as far as needed, and reports the outcome to the terminal and the cluster.
+  // Requires mutex_ and a version.
   void apply();
-  // Replaces the file, after it has noted that a reload is due.
-  Result<> write();
-  // Runs a reload that is due, perhaps since an earlier process.
-  Result<> reload() const;
 
   const std::string name_;
   const std::string path_;
   const bool json_;
-  os::ReplacedFile file_;
+  ReloadedFile file_;
   FollowerHooks hooks_;
 
   std::mutex mutex_;  // guards the fields below, and is held during a reload. Only the main thread changes config_
@@ -80,14 +65,14 @@ class FollowedFile {
 };
 
 Result<> FollowedFile::start(const std::shared_ptr<FollowedFile>& self, const Session& session, std::string id) {
-  TRY(file_.check());
-  file_.remove_abandoned_drafts();
+  TRY(file_.file().check());
+  file_.file().remove_abandoned_drafts();
   library::FileFollower follower;
   follower.options.program = std::move(id);
   // The check ends before the library stops waiting for the check.
   follower.options.parse_timeout = hooks_.limit() + FollowerHooks::kEndTime;
   // An existing file does not tell the number of its version.
-  const Result<std::string> content = file_.read(kFollowedFileMiB);
+  const Result<std::string> content = file_.file().read(kFollowedFileMiB);
   const bool missing = !content && content.error().code == Code::NotFound;
   follower.earlier_version = missing ? 0 : configuration::kUnknownVersion;
   follower.check = [self](std::string_view bytes) { return self->hooks_.check(bytes); };
@@ -114,19 +99,14 @@ void FollowedFile::repair() {
   if (!lock.owns_lock() || bytes_ == nullptr) return;
   // A reload that has run is not repeated, because it may have had effects.
   const bool unfinished = !outcome_ && outcome_.error().code == Code::Io;
-  if (unfinished || differs()) apply();
-}
-
-bool FollowedFile::differs() {
-  const Result<std::string> content = file_.read(kFollowedFileMiB);
-  return !content || *content != *bytes_;
+  if (unfinished || file_.differs(*bytes_)) apply();
 }
 
 void FollowedFile::apply() {
   const Result<> previous = outcome_;
-  const bool changes = differs();
-  outcome_ = changes ? write() : Result<>();
-  if (outcome_) outcome_ = reload();
+  const bool changes = file_.differs(*bytes_);
+  outcome_ = changes ? file_.write(*bytes_) : Result<>();
+  if (outcome_) outcome_ = file_.reload([this] { return hooks_.reload(version_); });
   if (!outcome_) {
     if (outcome_ == previous) return;
     print_error(fmt::format("witan: version {} has failed: {}", version_, outcome_.error().message));
@@ -136,25 +116,6 @@ void FollowedFile::apply() {
   if (!previous) config_->clear_failure();
   print_now(json_ ? wire::JsonObject().bytes("file", path_).field("version", version_).field("changed", changes).line()
                   : fmt::format("{} has version {}\n", one_line_of(path_), version_));
-}
-
-Result<> FollowedFile::write() {
-  // The mark is on disk, so that the next follower makes up for a reload that has failed or was interrupted.
-  if (hooks_.has_reload()) TRY(os::replace_file(reload_mark_of(path_), "", DEFFILEMODE));
-  const std::vector<std::string> lost = TRY(file_.replace(*bytes_));
-  if (!lost.empty()) {
-    print_error(fmt::format("witan: {} has lost what this user may not set: {}. Run the follower as root to avoid that",
-                            path_, fmt::join(lost, ", ")));
-  }
-  return {};
-}
-
-Result<> FollowedFile::reload() const {
-  const std::string mark = reload_mark_of(path_);
-  const bool due = hooks_.has_reload() && ::access(mark.c_str(), F_OK) == 0;
-  if (due) TRY(hooks_.reload(version_));
-  ::unlink(mark.c_str());
-  return {};
 }
 
 void FollowedFile::stop() {

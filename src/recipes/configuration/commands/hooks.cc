@@ -2,27 +2,10 @@
 
 #include <fmt/format.h>
 
-#include "client/library/boot_clock.h"
-#include "foundation/wire/json.h"
-#include "program/cli/client_command.h"
+#include "program/cli/reloaded_file.h"
 #include "program/cli/terminal.h"
-#include "recipes/configuration/format.h"
 
 namespace witan::cli {
-namespace {
-
-// Whether the exit code of a shell says nothing about the version.
-bool is_inconclusive(const os::JobResult& result) {
-  constexpr int kTemporaryFailure = 75;  // EX_TEMPFAIL of sysexits(3)
-  constexpr int kTimedOut = 124;         // of timeout(1)
-  const int code = result.exit_code;
-  const bool not_executed = code == kNotExecutable || code == kUnknownProgram;
-  // A command that handles a supervisor's signal can exit with any code.
-  const bool signalled = result.signal() != 0 || result.watchdog_signalled;
-  return code == kTemporaryFailure || code == kTimedOut || not_executed || signalled;
-}
-
-}  // namespace
 
 FollowerHooks::FollowerHooks(const Arguments& arguments, os::ReplacedFile& file)
     : name_(arguments.text("NAME")), path_(arguments.text("FILE")), check_(arguments.text("--check")),
@@ -69,26 +52,9 @@ Result<> FollowerHooks::reload(int64_t version) const {
 }
 
 Result<> FollowerHooks::run(const std::string& line, os::Job job) const {
-  job.words = {"/bin/sh", "-c", line};
   job.variables.push_back("WITAN_CONFIG_NAME=" + name_);
   job.variables.push_back("WITAN_CONFIG_FILE=" + path_);
-  job.max_output = 16 * configuration::kMaxVersionBytes;  // A check may print its whole input in a longer form.
-  job.timeout = limit_;
-  // The command also ends while this process is paused.
-  const Instant end = library::boot_now() + limit_ + job.notice;
-  job.remaining = [end] { return end - library::boot_now(); };
-
-  Result<os::JobResult> result = os::run_job(job);
-  if (!result) {
-    const bool has_run = result.error().code == Code::Exhausted;
-    return fail(has_run ? Code::Unavailable : Code::Io, result.error().message);
-  }
-  if (result->stopped) {
-    return fail(Code::Unavailable, fmt::format("no end within {} (--limit)", wire::duration_text(limit_)));
-  }
-  if (result->exit_code == 0) return {};
-  if (result->errors.empty()) result->errors = result->output.substr(0, configuration::kMaxReasonBytes);
-  return fail(is_inconclusive(*result) ? Code::Unavailable : Code::Invalid, result->failure());
+  return run_hook(line, std::move(job), limit_);
 }
 
 }  // namespace witan::cli

@@ -15,10 +15,8 @@
 
 namespace witan::cli {
 
-// The functions block, and may be called from any thread. The error of a command has one of these codes:
-//   Invalid      the command has run to its end, and has failed
-//   Unavailable  the command was stopped or killed, a program of it cannot be executed, or it asks for a retry
-//   Io           the shell has not started, or the candidate cannot be written
+// The functions block, and may be called from any thread. The errors are those of run_hook(), and Io if the
+// candidate cannot be written.
 class FollowerHooks {
  public:
   // A stopped command has ended after this time, which covers its notice and SIGKILL.
@@ -32,7 +30,6 @@ class FollowerHooks {
   // Ends a running check, and returns when its candidate is deleted. Later checks fail.
   void stop_checks();
 
-  bool has_reload() const { return !reload_.empty(); }
   Result<> reload(int64_t version) const;
 
   Duration limit() const { return limit_; }  // of each command

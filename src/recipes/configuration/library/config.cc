@@ -12,21 +12,18 @@
 #include <mutex>
 #include <new>
 #include <optional>
-#include <system_error>
-#include <thread>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "client/library/access.h"
 #include "client/library/boot_clock.h"
+#include "client/library/detached_threads.h"
 #include "client/library/engine.h"
 #include "client/library/session_state.h"
-#include "client/library/signals_blocked.h"
 #include "client/library/user_code.h"
 #include "client/library/watch_state.h"
 #include "foundation/os/files/replace_file.h"
-#include "foundation/os/loop.h"
 #include "foundation/os/machine.h"
 #include "recipes/configuration/follower.h"
 #include "recipes/configuration/library/follow_file.h"
@@ -67,42 +64,6 @@ std::shared_ptr<os::ReplacedFile> cache_file_at(const std::string& path) {
 }
 
 }  // namespace
-
-// The threads that parse and write for one follower. A follower without changes has no thread. The threads are
-// detached, because a parser may never return.
-class ConfigThreads {
- public:
-  Result<> start(Task work) const {
-    const SignalsBlocked blocked;
-    const std::lock_guard lock(state_->mutex);
-    try {
-      std::thread([state = state_, work = std::move(work)]() mutable {
-        os::name_this_thread("witan-config");
-        std::exchange(work, nullptr)();
-        const std::lock_guard at_end(state->mutex);
-        --state->running;
-        state->ended.notify_all();
-      }).detach();
-    } catch (const std::system_error& error) {
-      return fail(Code::Exhausted, fmt::format("the program cannot start a thread: {}", error.what()));
-    }
-    ++state_->running;
-    return {};
-  }
-  void wait_for_end(Duration limit) const {
-    std::unique_lock lock(state_->mutex);
-    state_->ended.wait_for(lock, limit, [this] { return state_->running == 0; });
-  }
-
- private:
-  struct State {
-    std::mutex mutex;
-    std::condition_variable ended;
-    size_t running = 0;
-  };
-
-  std::shared_ptr<State> state_ = std::make_shared<State>();  // shared by the copies of this object
-};
 
 struct ConfigInUse {
   configuration::Parsed parsed;  // null: no version
@@ -205,7 +166,7 @@ class ConfigState {
   const std::shared_ptr<os::ReplacedFile> cache_file_;  // may be null
   const std::shared_ptr<LatestConfig> latest_ = std::make_shared<LatestConfig>();
   const Cancelled cancelled_ = std::make_shared<std::atomic<bool>>(false);
-  const ConfigThreads threads_;
+  const DetachedThreads threads_{"witan-config"};  // parse and write
   std::optional<OnLoop<configuration::Follower>> follower_;
 };
 

@@ -1,0 +1,203 @@
+// `witan register`.
+#include <memory>
+#include <optional>
+#include <string>
+
+#include <fmt/format.h>
+
+#include "client/library/boot_clock.h"
+#include "foundation/os/name_service.h"
+#include "foundation/os/programs/job.h"
+#include "foundation/wire/json_object.h"
+#include "program/cli/actions.h"
+#include "program/cli/key_text.h"
+#include "program/cli/program.h"
+#include "program/cli/status.h"
+#include "program/cli/terminal.h"
+#include "witan/exit.h"
+#include "witan/service_policy.h"
+#include "witan/troubles.h"
+
+namespace witan::cli {
+namespace {
+
+constexpr Duration kRegisterTick = milliseconds(100);  // between two attempts to connect to the program
+constexpr Duration kSlowStart = seconds(10);
+constexpr Duration kDeregistrationWait = seconds(2);  // an outage must not keep the program from its signal
+
+constexpr std::string_view kRegisterHelp = R"(Examples:
+  witan register web --port 8080 -- python3 -m http.server 8080
+      runs the program, and registers it as an instance of web, which is critical until the port takes connections
+  witan register web --port 8080 --zone east --weight 3 --probe /health -- ./server
+      the members also probe http://ADDRESS:8080/health
+The program also starts and keeps running while no server answers. At SIGTERM or SIGINT, the instance is deregistered,
+and the program gets the signal after --drain, or at a second signal. Other signals go to the program at once.
+The exit code is that of the program.
+)";
+
+Result<std::string> instance_address_of(const ClientCommand& command, const Arguments& arguments) {
+  if (arguments.has("--address")) return arguments.text("--address");
+  const std::string& endpoints = command.connection.endpoints;
+  const env::Address server = TRY(parse_client_url(endpoints.substr(0, endpoints.find(','))));
+  if (server.is_loopback()) return std::string("127.0.0.1");
+  std::string own = os::own_address_towards(server.host);
+  if (!own.empty()) return own;
+  return fail(Code::Invalid, fmt::format("there is no route to {}, so --address must name this machine", server.host));
+}
+
+Result<Instance> registered_instance_of(const ClientCommand& command, const Arguments& arguments) {
+  std::string address = TRY(instance_address_of(command, arguments));
+  Instance instance{.address = std::move(address),
+                    .port = static_cast<uint16_t>(arguments.number("--port", 0)),
+                    .zone = arguments.text("--zone"),
+                    .tags = arguments.all("--tag"),
+                    .node = arguments.text("--node"),
+                    .id = arguments.text("--id"),
+                    .health = Health::Critical};
+  for (const std::string& pair : arguments.all("--meta")) {
+    const size_t equals = pair.find('=');
+    if (equals == 0 || equals == std::string::npos)
+      return fail(Code::Invalid, fmt::format("--meta {}: expected KEY=VALUE", pair));
+    instance.meta[pair.substr(0, equals)] = pair.substr(equals + 1);
+  }
+  return instance;
+}
+
+Result<Probe> registered_probe_of(const Arguments& arguments) {
+  const std::string text = arguments.text("--probe");
+  const Duration interval = arguments.duration("--interval", Probe::kInterval);
+  if (text.empty() && arguments.has("--interval")) return fail(Code::Invalid, "--interval needs --probe");
+  if (text.empty()) return Probe();
+  if (text == "tcp") return Probe::tcp(interval);
+  if (text == "grpc") return Probe::grpc(interval);
+  if (text.starts_with('/') || text.starts_with("http://") || text.starts_with("https://"))
+    return Probe::http(text, interval);
+  return fail(Code::Invalid, fmt::format("--probe {}: expected tcp, grpc, a URL, or a path such as /health", text));
+}
+
+// Keeps the registration in step with the program.
+class RegisteredProgram {
+ public:
+  RegisteredProgram(const Client& client, const ClientCommand& command, const Arguments& arguments,
+                    const Instance& instance, Registration registration)
+      : client_(client), json_(command.json), arguments_(arguments), address_{instance.address, instance.port},
+        registration_(std::move(registration)) {}
+
+  // Returns the exit code of the program.
+  int supervise(Program& program) {
+    while (true) {
+      program.allow(Wait::kForever);
+      if (!is_ready_ && registration_) check_readiness();
+      const int signal = program.wait(kRegisterTick);
+      if (registration_ && (signal == SIGTERM || signal == SIGINT)) {
+        begin_drain(signal);
+      } else if (signal != 0 && signal != SIGCHLD) {
+        if (signal == held_signal_) held_signal_ = 0;
+        program.send(signal);
+      }
+      if (held_signal_ != 0 && library::boot_now() >= drained_at_) program.send(std::exchange(held_signal_, 0));
+      const std::optional<int> exit_code = program.ended();
+      if (exit_code) return *exit_code;
+    }
+  }
+
+ private:
+  void check_readiness() {
+    is_ready_ = arguments_.has("--no-wait") || os::takes_connections(address_, kRegisterTick);
+    if (is_ready_) {
+      registration_->set_health(Health::Passing);
+      if (json_)
+        print_now(
+            wire::JsonObject().bytes("service", arguments_.text("NAME")).bytes("endpoint", address_.text()).line());
+    } else if (library::boot_now() >= warns_at_) {
+      warns_at_ = Instant::never();
+      print_error(fmt::format(
+          "witan: {} takes no connections yet, so the instance stays critical; see --address, --port and --no-wait",
+          address_.text()));
+    }
+  }
+
+  // Callers need a moment to learn of the deregistration, and the program serves them meanwhile.
+  void begin_drain(int signal) {
+    registration_.reset();
+    const Result<> released = await_releases(client_, kDeregistrationWait);
+    if (!released) print_error("witan: no server has confirmed the deregistration; the instance ends with its lease");
+    held_signal_ = signal;
+    drained_at_ = library::boot_now() + arguments_.duration("--drain", seconds(1));
+  }
+
+  const Client& client_;
+  const bool json_;
+  const Arguments& arguments_;
+  const env::Address address_;
+  std::optional<Registration> registration_;  // none from the start of the drain
+  bool is_ready_ = false;
+  Instant warns_at_ = library::boot_now() + kSlowStart;
+  int held_signal_ = 0;  // the program gets this signal at drained_at_
+  Instant drained_at_;
+};
+
+int register_program(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  const Result<Instance> instance = registered_instance_of(command, arguments);
+  if (!instance) return fail_usage(instance.error().message);
+  const Result<Probe> probe = registered_probe_of(arguments);
+  if (!probe) return fail_usage(probe.error().message);
+  if (const Result<> found = os::find_program(arguments.program[0]); !found) return fail_program(found.error());
+  // A second copy would replace the instance of the first one, fail to listen, and take the instance away at its end.
+  if (!arguments.has("--no-wait") && os::takes_connections({instance->address, instance->port}, kRegisterTick)) {
+    return fail_without_advice(
+        "register",
+        {Code::Exists, instance->endpoint() + " is in use already: stop the other program, or use --no-wait"});
+  }
+  if (!arguments.has("--address") && env::Address{instance->address}.is_loopback()) {
+    print_error("witan: only this machine can reach " + instance->endpoint() + "; --address names another address");
+  }
+
+  SignalQueue signals;
+  const Watch troubles = watch_troubles(client, [](const Error& error) { print_error("witan: " + error.message); });
+  const Session session(client, arguments.duration("--ttl", seconds(10)));
+  Registration registration = register_with_weight(session, arguments.text("NAME"), *instance,
+                                                   static_cast<uint16_t>(arguments.number("--weight", 1)), *probe);
+  if (const Result<> confirmed = registration.confirm(); !confirmed) {
+    const Error& error = confirmed.error();
+    if (error.code == Code::Invalid || error.code == Code::Refused) return fail_with(command, "register", error);
+    print_error("witan: " + error.message + "; the program starts, and the attempts go on");
+  }
+  const auto program = Program::start(arguments.program, {}, {.limit = Wait::kForever, .notice = seconds(2)}, signals);
+  if (!program) return fail_program(program.error());
+  const int exit_code =
+      RegisteredProgram(client, command, arguments, *instance, std::move(registration)).supervise(**program);
+  if (!signals.interrupted()) return exit_code;
+  end_all_clients();
+  signals.end_by_interrupt();
+}
+
+}  // namespace
+
+CommandFamily register_command() {
+  using enum Parameter::Kind;
+  const Subcommand only{
+      .name = "",
+      .summary = "Run a program, and register it as an instance of a service.",
+      .help = kRegisterHelp,
+      .parameters = {{"NAME", Name, "the service", {}, true},
+                     {"--port", Number, "the port of the program", "N", true, 1, UINT16_MAX},
+                     {"--address", Name, "of this machine (default: that of the route to the first endpoint)", "HOST"},
+                     {"--node", Name, "the node of the instance (default: named after the address)", "NODE"},
+                     {"--id", Name, "the id of the instance (default NAME-PORT)", "ID"},
+                     {"--zone", Name, "for callers that prefer their own zone", "ZONE"},
+                     {"--weight", Number, "for callers that pick by weight (default 1)", "N", false, 1, UINT16_MAX},
+                     {"--tag", Texts, "a tag; may be repeated", "TAG"},
+                     {"--meta", Texts, "metadata; may be repeated", "KEY=VALUE"},
+                     {"--probe", Name, "a check that the members run", "tcp|grpc|PATH|URL"},
+                     {"--interval", Duration, "of the probe (default 10s)", "DURATION", false, 1000},
+                     {"--no-wait", Switch, "do not test the port, such as one for UDP"},
+                     {"--drain", Duration, "from the deregistration to the program's signal (default 1s)", "DURATION"},
+                     {"--ttl", Duration, "time after which the instance ends if this machine fails (default 10s)",
+                      "DURATION", false, 1000}},
+      .program = Subcommand::Program::Required,
+      .run = register_program};
+  return {.name = "register", .summary = only.summary, .subcommands = {only}};
+}
+
+}  // namespace witan::cli

@@ -1,0 +1,59 @@
+#include "services/registry/absence.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace witan::registry {
+namespace {
+
+// Returns none unless the key is that of a node, a check or an instance.
+std::optional<std::string_view> node_segment_of(std::string_view key) {
+  for (const std::string_view prefix : {kNodes, kChecks, kServices}) {
+    if (!key.starts_with(prefix)) continue;
+    key.remove_prefix(prefix.size());
+    if (prefix == kServices) key.remove_prefix(key.find('/') + 1);
+    return key.substr(0, key.find('/'));
+  }
+  return {};
+}
+
+}  // namespace
+
+// Released members and agents mark an expiry only by Consul's text.
+bool is_silent(const Check& check) {
+  if (check.status != Status::Critical) return false;
+  if (check.id == kMemberCheck) return check.origin == kOriginAgent;
+  const Probe probe{.kind = check.agent_kind != CheckKind::Manual ? check.agent_kind : check.probe.kind};
+  return probe.kind == CheckKind::Ttl ? check.output.starts_with("TTL expired")
+                                      : probe.uses_network() && check.output.empty();
+}
+
+bool is_silent(const Instance& instance) {
+  const auto has_failed = [](const CheckPtr& check) { return check->status == Status::Critical && !is_silent(*check); };
+  return instance.status() == Status::Critical && std::ranges::none_of(instance.checks, has_failed);
+}
+
+void DeregistrationFinder::add_deletion(std::string_view key) {
+  if (key == kSettings) is_range_ = true;
+  const std::optional<std::string_view> node = node_segment_of(key);
+  if (!node) return;
+  if (!node_) node_ = *node;
+  if (*node_ != *node) is_range_ = true;
+}
+
+void DeregistrationFinder::add_instance(Service last, bool had_lease) {
+  if (last.leaving || (!had_lease && !is_range_)) found_.push_back(std::move(last));
+}
+
+std::vector<Service> DeregistrationFinder::finish() {
+  if (is_range_) std::erase_if(found_, [](const Service& each) { return !each.leaving; });
+  node_.reset();
+  is_range_ = false;
+  return std::exchange(found_, {});
+}
+
+std::string instance_name(std::string_view node, std::string_view id) {
+  return segment(node) + '/' + segment(id) + '/';
+}
+
+}  // namespace witan::registry
