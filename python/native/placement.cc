@@ -7,7 +7,9 @@
 #include <tuple>
 #include <utility>
 #include "python/native/binding.h"
+#include "witan/data_versions.h"
 #include "witan/participant.h"
+#include "witan/placement_weights.h"
 #include "witan/router.h"
 
 namespace witan::python {
@@ -47,6 +49,20 @@ Result<Route> find_route(const Router& router, std::string_view key) {
   return router.find(key, std::chrono::seconds(0));
 }
 
+void bind_versions_and_weights(nb::module_& module) {
+  Binding<DataVersions>(module, "DataVersions")
+      .made_from<Placement>()
+      .in_pool("enable", &DataVersions::enable)
+      .in_pool("disable", &DataVersions::disable)
+      .in_pool("status", &DataVersions::status)
+      .in_pool("keep_data_of", &DataVersions::keep_data_of);
+  Binding<PlacementWeights>(module, "PlacementWeights")
+      .made_from<Placement>()
+      .in_pool("apply", &PlacementWeights::apply)
+      .in_pool("plan", &PlacementWeights::plan)
+      .in_pool("status", &PlacementWeights::status);
+}
+
 }  // namespace
 
 void bind_placement(nb::module_& module) {
@@ -66,6 +82,7 @@ void bind_placement(nb::module_& module) {
       .in_pool("accept_data_loss", &Placement::accept_data_loss)
       .on_thread("control", &Placement::control)
       .on_thread("update", update_placement);
+  bind_versions_and_weights(module);
   Binding<HolderSet>(module, "HolderSet")
       .made_from<Placement, int, Revision>()
       .on_thread("replicate", &HolderSet::replicate)
@@ -78,6 +95,8 @@ void bind_placement(nb::module_& module) {
       .on_thread("run_with_data", &Participant::run_with_data)
       .on_thread("work", &Participant::work)
       .now("with_start_notice", &Participant::with_start_notice)
+      .now("with_versions", with_versions)
+      .now("with_capacities", with_capacities)
       .now("enter", &Participant::enter)
       .now("handle", &Participant::handle);
   Binding<Role>(module, "Role").as_holding().now("partition", &Role::partition).now("state", &Role::state);

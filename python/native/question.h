@@ -54,7 +54,7 @@ class QuestionFor final : public Question {
  private:
   template <class Argument>
   nb::object pass(Argument& argument) const {
-    if constexpr (std::is_const_v<Argument>) {
+    if constexpr (std::is_const_v<Argument> || std::is_arithmetic_v<Argument>) {
       return to_python(argument);
     } else {
       return nb::cast(Handle<Argument>{nullptr, std::shared_ptr<Argument>(answer_, &argument)});

@@ -69,3 +69,26 @@ def test_a_strict_placement_copies_drains_and_changes(client):
     placement.remove(force=True)
     with pytest.raises(witan.NotFoundError):
         participant("c").run()
+
+
+def test_weights_and_versions(client):
+    placement, disk = client.placement("/p"), {}
+    placement.ensure(witan.PlacementSpec(1), strict=True)
+    placement.versions().enable(holder_timeout=60)
+    placement.weights().apply({0: {"cpu": 5}}, dimensions=[witan.Dimension("cpu", 1, 2)])
+
+    def participant(name):
+        me = client.session().participant("/p", id=name, capacities={"cpu": 10}, hand_over=0)
+        return me.transitions(storage="disk", version=lambda partition: disk[partition])(lambda step: None)
+
+    with participant("a"):
+        eventually(lambda: states(placement) == [[("a", "primary")]])
+        assert placement.weights().status().participants == [witan.ParticipantLoad("a", {"cpu": 5}, {"cpu": 10}, 0.5)]
+        assert "partition 0 (cpu 11)" in placement.weights().plan({0: {"cpu": 11}}).plan.problems[0]
+    with participant("renamed"):
+        eventually(lambda: "KeyError: 0" in placement.data_status().partitions[0][1])
+        disk[0] = (1, 2)
+        eventually(lambda: states(placement) == [[("renamed", "primary")]])
+    assert placement.versions().status() == witan.VersionStatus(True, 60, 0, [])
+    with pytest.raises(witan.RefusedError):
+        placement.versions().keep_data_of(0, "a")

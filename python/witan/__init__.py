@@ -68,7 +68,9 @@ from witan.placement_records import (
     ReplicaStatus,
     StateModel,
 )
-from witan.registry import Instance, Probe, Registration, Service
+from witan.placement_versions import DataVersions, SkippedHolder, VersionStatus
+from witan.placement_weights import Dimension, ParticipantLoad, PlacementWeights, WeightPlan, WeightStatus
+from witan.registry import Instance, Probe, Registration, Service, ServiceCondition, ServiceGuard
 from witan.routers import Route, Router, Scattered, ScatteredPart
 from witan.runners import Runner
 from witan.sessions import Session
@@ -81,15 +83,17 @@ __version__ = "0.4.0"
 __all__ = [
     "Async", "AsyncClient", "Barrier", "BaseClient", "Blocking", "Cache", "Change", "Client", "ClosedError", "Config",
     "ConfigAdmin", "ConfigFollower", "ConfigStatus", "ConfigVersion", "CorruptError", "Counter", "DataStatus",
-    "Durability", "Election", "Entry", "Error", "ExhaustedError", "ExistsError", "FormerHolder", "FunctionOptions",
-    "Gathered", "Group", "GroupEvent", "GroupMember", "GroupView", "Holder", "HolderSet", "Holding", "Instance",
-    "InvalidError", "IoError", "LEADER_STANDBY", "Leader", "Leadership", "Listing", "LostError", "Messenger", "Move",
-    "NotFoundError", "NotLeaderError", "ONLINE_OFFLINE", "OutOfRangeError", "PRIMARY_REPLICA", "Page", "Participant",
-    "ParticipantInfo", "ParticipantStatus", "PartitionData", "PartitionStatus", "Peer", "Placement", "PlacementPlan",
-    "PlacementSettings", "PlacementSpec", "PlacementStatus", "PlanRequest", "Probe", "PushOptions", "PushProgress",
-    "Pushed", "RefusedError", "Registration", "ReplicaStatus", "Reply", "Request", "Retry", "Role", "Round", "Route",
-    "Router", "Runner", "Scattered", "ScatteredPart", "Service", "Session", "StateModel", "Stop", "Stream",
-    "SubmittedTask", "Task", "TaskCounts", "TaskFailedError", "TaskFunction", "TaskInfo", "TaskListing", "TaskQueue",
-    "TaskResult", "TaskSchedule", "TaskSpec", "TimeoutError", "Transaction", "Transition", "UnavailableError",
-    "UnknownError", "WorkerInfo", "partition_of", "partition_task_id", "plan_placement",
+    "DataVersions", "Dimension", "Durability", "Election", "Entry", "Error", "ExhaustedError", "ExistsError",
+    "FormerHolder", "FunctionOptions", "Gathered", "Group", "GroupEvent", "GroupMember", "GroupView", "Holder",
+    "HolderSet", "Holding", "Instance", "InvalidError", "IoError", "LEADER_STANDBY", "Leader", "Leadership", "Listing",
+    "LostError", "Messenger", "Move", "NotFoundError", "NotLeaderError", "ONLINE_OFFLINE", "OutOfRangeError",
+    "PRIMARY_REPLICA", "Page", "Participant", "ParticipantInfo", "ParticipantLoad", "ParticipantStatus",
+    "PartitionData", "PartitionStatus", "Peer", "Placement", "PlacementPlan", "PlacementSettings", "PlacementSpec",
+    "PlacementStatus", "PlacementWeights", "PlanRequest", "Probe", "PushOptions", "PushProgress", "Pushed",
+    "RefusedError", "Registration", "ReplicaStatus", "Reply", "Request", "Retry", "Role", "Round", "Route", "Router",
+    "Runner", "Scattered", "ScatteredPart", "Service", "ServiceCondition", "ServiceGuard", "Session", "SkippedHolder",
+    "StateModel", "Stop", "Stream", "SubmittedTask", "Task", "TaskCounts", "TaskFailedError", "TaskFunction",
+    "TaskInfo", "TaskListing", "TaskQueue", "TaskResult", "TaskSchedule", "TaskSpec", "TimeoutError", "Transaction",
+    "Transition", "UnavailableError", "UnknownError", "VersionStatus", "WeightPlan", "WeightStatus", "WorkerInfo",
+    "partition_of", "partition_task_id", "plan_placement",
 ]  # fmt: skip

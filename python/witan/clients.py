@@ -15,7 +15,7 @@ from witan.config_admin import ConfigAdmin
 from witan.groups import Group
 from witan.keys import Cache, Change, Entry, Listing, Page, Transaction, listing_of
 from witan.placement import Placement
-from witan.registry import Balance, Service
+from witan.registry import Balance, Service, ServiceGuard
 from witan.routers import Router
 from witan.sessions import File, Session, paths_of
 from witan.streams import Stream
@@ -197,14 +197,21 @@ class BaseClient(Handle[Mode]):
         zone: str = "",
         quarantine: Duration = 10,
         fallbacks: Sequence[Service[Mode]] = (),
+        guard: ServiceGuard | None = None,
+        cache_file: File = None,
+        weighted: bool = False,
         timeout: Duration | None = 30,
     ) -> Service[Mode]:
-        """Follows a service, and waits for its first view. Picks prefer `zone`, and use `fallbacks` last."""
+        """Follows a service, and waits for its first view. Picks prefer `zone`, and use `fallbacks` last.
+
+        The instances in `cache_file` are the first view, so the program starts without the cluster.
+        """
+        policy = (None if guard is None else encode(ServiceGuard, guard), *paths_of(cache_file), weighted)
         options, others = (encode(Balance, balance), zone, quarantine), tuple(fallbacks)
 
         def make(client: Any) -> Any:
             self._registry = self._registry or _native.Registry.make(client)
-            return _native.Service.make(self._registry, name, options, map(inner_of, others))
+            return self._registry.follow(name, options, policy, map(inner_of, others))
 
         service: Service[Mode] = self._make(Service, make)
         return await service._ready(service._first_view(), timeout)

@@ -59,11 +59,12 @@ class Participant(Handle[Mode]):
     """Takes part while the Runner of transitions() runs."""
 
     def transitions(
-        self, *, storage: str | None = None
+        self, *, storage: str | None = None, version: Callable[[int], Returns[tuple[int, int]]] | None = None
     ) -> Callable[[Callable[[Transition[Mode]], object]], Runner[Mode]]:
         """A decorator that makes a Runner of the handler of transitions. The Runner's stop hands the replicas over.
 
         An exception puts the replica into the state "error". `storage` identifies the data of replicas that keep some.
+        `version` returns the fencing token and the sequence number of a partition's last write (Placement.versions()).
         """
 
         def decorate(handler: Callable[[Transition[Mode]], object]) -> Runner[Mode]:
@@ -79,9 +80,10 @@ class Participant(Handle[Mode]):
             def start(handlers: Handlers) -> Run:
                 started = _native.Channel.make()
                 changes = handlers.serve(handler, change)
+                inner = self._inner.with_start_notice(started).with_versions(handlers.decoding(version, int))
                 if storage is None:
-                    return Run(self._inner.with_start_notice(started).run(None, changes), started)
-                return Run(self._inner.with_start_notice(started).run_with_data(None, changes, (storage,)), started)
+                    return Run(inner.run(None, changes), started)
+                return Run(inner.run_with_data(None, changes, (storage,)), started)
 
             return Runner(self, "the participant", start)
 

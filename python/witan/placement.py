@@ -24,6 +24,8 @@ from witan.placement_records import (
     PlacementStatus,
     PlanRequest,
 )
+from witan.placement_versions import DataVersions
+from witan.placement_weights import PlacementWeights
 from witan.runners import Run, Runner
 
 if TYPE_CHECKING:
@@ -151,6 +153,14 @@ class Placement(Handle[Mode]):
     async def accept_data_loss(self, partition: int | None = None) -> list[int]:
         """Gives up the holders for which partitions wait, and returns those. Acknowledged writes may be lost."""
         return decode(list[int], await self._result(self._inner.accept_data_loss(partition)))
+
+    def versions(self) -> DataVersions[Mode]:
+        """For a strict placement that compares the data of its holders."""
+        return DataVersions(self, _native.DataVersions.make(self._inner))
+
+    def weights(self) -> PlacementWeights[Mode]:
+        """For a placement by weight."""
+        return PlacementWeights(self, _native.PlacementWeights.make(self._inner))
 
     def holders(self, partition: int, fencing_token: int) -> HolderSet[Mode]:
         """For the primary with this token."""

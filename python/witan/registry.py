@@ -49,6 +49,24 @@ class Probe:
     tls: bool = False
 
 
+@dataclass(frozen=True)
+class ServiceGuard:
+    """If more than this share of the instances expires or vanishes within `window`, they stay in use for `limit`."""
+
+    share_percent: int = 50
+    limit: Duration = 300
+    window: Duration = 30
+
+
+@dataclass(frozen=True)
+class ServiceCondition:
+    """The instances that only the guard keeps; whether no server has answered yet; why the cache file fails."""
+
+    kept: list[Instance]
+    from_cache: bool
+    cache_problem: str
+
+
 class Registration(Handle[Mode]):
     """Keeps an instance registered, again after each lost lease."""
 
@@ -98,6 +116,11 @@ class Service(Handle[Mode]):
     def age(self) -> float:
         """The instances have all changes that are older than this many seconds."""
         return float(self._inner.age())
+
+    @property
+    def condition(self) -> ServiceCondition:
+        """How the instances differ from the registry. The logger "witan" also warns when the guard begins."""
+        return decode(ServiceCondition, self._inner.condition())
 
     def views(self) -> Stream[list[Instance], Mode]:
         """Yields the instances, now and after changes."""

@@ -165,10 +165,12 @@ class Session(Handle[Mode]):
         return await config._ready(config._inner.wait_ready(timeout))
 
     @opening
-    async def register(self, service: str, instance: Instance, probe: Probe | None = None) -> Registration[Mode]:
+    async def register(
+        self, service: str, instance: Instance, probe: Probe | None = None, *, weight: int = 1
+    ) -> Registration[Mode]:
         """Waits until the cluster has the instance. With a probe, it is critical until the first success."""
-        records = encode(Instance, instance), encode(Probe, probe or Probe("none"))
-        registration = Registration(self, _native.Registration.make(self._inner, service, *records))
+        records = encode(Instance, instance), weight, encode(Probe, probe or Probe("none"))
+        registration = Registration(self, _native.register(self._inner, service, *records))
         return await registration._ready(registration._inner.confirm())
 
     def participant(
@@ -180,6 +182,7 @@ class Session(Handle[Mode]):
         address: str = "",
         weight: int = 1,
         capacity: int = 0,
+        capacities: dict[str, int] | None = None,
         tags: Sequence[str] = (),
         hand_over: Duration = 10,
         controls: bool = True,
@@ -188,9 +191,11 @@ class Session(Handle[Mode]):
         """Names a participant, whose id stays the same when the program restarts.
 
         At its stop, it waits `hand_over` for its successors. With `controls`, it may become the controller.
+        `capacity` limits the number of its replicas, and `capacities` their weights (Placement.weights()).
         """
         with Handlers(self._mode) as handlers, Handlers(Blocking()) as notices:
             control = ("", handlers.decoding(planner, PlanRequest), None)
             on_notice = notices.decoding(log.info, str)
             options = (id, zone, address, weight, capacity, tags, hand_over, controls, control, on_notice)
-            return Participant(self, _native.Participant.make(self._inner, placement, options))
+            native = _native.Participant.make(self._inner, placement, options)
+            return Participant(self, native.with_capacities(encode(dict[str, int], capacities or {})))
