@@ -73,6 +73,9 @@ class WITAN_API DataVersions {
   // was skipped are lost; Placement::accept_data_loss() makes the opposite choice. Errors: Invalid for an unknown
   // partition; Refused if `id` has reported no newer data, or if the primary has not stepped down yet.
   Result<> keep_data_of(int partition, const std::string& id) const;
+  // Forgets a skipped holder whose disk is gone for good, in all partitions in which it has reported no newer data.
+  // Each of these partitions begins a new epoch. Returns their number.
+  Result<int> give_up(const std::string& id) const;
 
  private:
   Placement placement_;

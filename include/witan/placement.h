@@ -310,7 +310,7 @@ class WITAN_API Placement {
   // Acknowledged writes may be lost: each partition begins a new epoch, on the latest former holder that is present, or
   // else empty. Returns these partitions. Errors: Invalid for an unknown partition; Refused if the placement is not
   // strict, or if the named partition does not wait. A placement that compares versions (witan/data_versions.h) keeps
-  // its present holders, and also gives up the skipped holders.
+  // its present holders; in a stopped partition, it gives up the holders with the newer data.
   Result<std::vector<int>> accept_data_loss(std::optional<int> partition = {}) const;
 
   // Takes part in the election of the controller, without being a participant, until `stop` is requested. Errors:

@@ -55,6 +55,7 @@ void bind_versions_and_weights(nb::module_& module) {
       .in_pool("enable", &DataVersions::enable)
       .in_pool("disable", &DataVersions::disable)
       .in_pool("status", &DataVersions::status)
+      .in_pool("give_up", &DataVersions::give_up)
       .in_pool("keep_data_of", &DataVersions::keep_data_of);
   Binding<PlacementWeights>(module, "PlacementWeights")
       .made_from<Placement>()

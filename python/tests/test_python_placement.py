@@ -92,3 +92,4 @@ def test_weights_and_versions(client):
     assert placement.versions().status() == witan.VersionStatus(True, 60, 0, [])
     with pytest.raises(witan.RefusedError):
         placement.versions().keep_data_of(0, "a")
+    assert placement.versions().give_up("a") == 0

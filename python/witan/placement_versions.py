@@ -56,3 +56,8 @@ class DataVersions(Handle[Mode]):
     async def keep_data_of(self, partition: int, id: str) -> None:
         """Continues a stopped partition from the newer data of a skipped holder. The writes without it are lost."""
         await self._result(self._inner.keep_data_of(partition, id))
+
+    @operation
+    async def give_up(self, id: str) -> int:
+        """Forgets a skipped holder whose disk is gone for good. Returns the number of its partitions."""
+        return int(await self._result(self._inner.give_up(id)))

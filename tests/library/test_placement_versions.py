@@ -70,6 +70,17 @@ def test_skipped_holder_with_newer_data_stops_the_partition_until_an_operator_ch
     assert db.json("versions") == {"enabled": True, "timeout_ms": 200, "timeouts": 1, "skipped": []}
 
 
+def test_skipped_holder_is_given_up_only_by_name(db):
+    outage(db)
+    db("versions", "--compare on --holder-timeout 200ms")
+    join(db, "a", "\ufeff1:5\r")
+    db.until(primaries)
+    assert db.json("set", "--accept-data-loss all")["lost_partitions"] == []
+    assert "in 1 partition" in db("versions", "--give-up b").stdout
+    join(db, "b", "1:9")
+    assert epochs(db.complete("ab")) == [2]
+
+
 def test_participant_without_versions_and_the_comparison_exclude_each_other(db):
     plain = db.form("--partitions 1 --strict", "a", "--storage a --hand-over 0s")["a"]
     db.refuses("versions", "--compare on", "the participant a reports no versions")

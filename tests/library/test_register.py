@@ -71,6 +71,7 @@ def test_end_of_a_program_acts_at_once_and_an_expiry_is_kept_across_restarts(mem
     server.process.send_signal(signal.SIGKILL)
     wait_for(follower, "of which the guard keeps 1")
     assert follower.interrupt() == 0
+    assert "another service" in witan("services", "db", "--follow", file, endpoints=member.endpoint, code=1)
     end = listed(file)[0]["kept_until_ms"]
     wait_for(start("services", "web", "--follow", file, "--guard"), "of which the guard keeps 1")
     assert abs(listed(file)[0]["kept_until_ms"] - end) < 100

@@ -7,8 +7,9 @@ namespace witan::agent {
 
 int64_t ListIndexes::on_answer(int64_t index, uint32_t body_checksum) {
   const bool has_changed = body_checksum != checksum;
+  if (has_changed && shown < INT64_MAX) ++shown;
   // After a restore the index falls, and clients expect to see that.
-  shown = index < real ? index : std::max(index, has_changed && shown < INT64_MAX ? shown + 1 : shown);
+  shown = index < real ? index : std::max(index, shown);
   changed = has_changed ? shown : std::min(changed, shown);
   real = index;
   checksum = body_checksum;

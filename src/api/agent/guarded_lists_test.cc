@@ -64,6 +64,13 @@ TEST_F(AgentGuard, ExpiredInstancesAreKeptUntilTheLimitOrADeliberateChange) {
   EXPECT_EQ(usable(), 0);
 }
 
+TEST_F(AgentGuard, FailureAfterAnExpiryActsAtOnce) {
+  ASSERT_EQ(usable(), 3);
+  expire();
+  call_member("PUT agent/check/fail/service:i1?note=broken");
+  EXPECT_EQ(usable(), 2);
+}
+
 TEST_F(AgentGuard, ChangedTagsAndFailedChecksActAtOnce) {
   ASSERT_EQ(rows_of(call("GET health/service/web?passing&tag=t")), 3);
   for (const int port : {1, 2}) add("web", port, "other");

@@ -7,7 +7,7 @@ namespace witan::client {
 namespace {
 
 std::set<std::string> differing_paths(const InstanceSet& a, const InstanceSet& b) {
-  const std::string_view no_end("\0", 1);
+  const std::string_view no_end("\0", 1);  // as in RangeRequest
   std::set<std::string> paths;
   for (const auto table : {&InstanceSet::usable, &InstanceSet::critical}) {
     for (const TableChange& change : difference((a.*table)().list({}, no_end), (b.*table)().list({}, no_end), 0)) {
@@ -48,7 +48,7 @@ void GuardedService::update(const InstanceSet& listed) {
 }
 
 void GuardedService::judge(const std::string& path, const InstanceSet& next) {
-  if (const std::optional<InstanceEntry> now = next.find(path); now && !now->silent) return guard_.forget(path);
+  if (const std::optional<InstanceEntry> entry = next.find(path); entry && !entry->silent) return guard_.forget(path);
   const Item* item = listed_.usable().find(path);
   if (item == nullptr) return;
   const InstanceEntry before = InstanceSet::entry_of(*item);

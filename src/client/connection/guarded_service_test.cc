@@ -77,6 +77,15 @@ TEST_F(GuardedServiceTest, LossesWithinTheWindowCountTogetherAndAreKeptUntilTheL
   EXPECT_EQ(after(2), "adf");
 }
 
+TEST_F(GuardedServiceTest, SingleLossesWhileTheServiceGrowsAreNotKept) {
+  follow();
+  start("ab");
+  expire("a");
+  start("cdefgh");
+  expire("b");
+  EXPECT_EQ(after(1), "cdefgh");
+}
+
 TEST_F(GuardedServiceTest, DeliberateEndsAndLeadersAreNeverKept) {
   follow();
   start("abcdefghi");
@@ -88,12 +97,15 @@ TEST_F(GuardedServiceTest, DeliberateEndsAndLeadersAreNeverKept) {
   EXPECT_EQ(after(1), "ABCDEF");
 }
 
-TEST_F(GuardedServiceTest, RegistrationReturnsToAnEmptiedRegistryButNotAfterItsDeletion) {
+TEST_F(GuardedServiceTest, RegistrationReturnsToAnEmptiedRegistryButNotAfterItsDeregistration) {
   follow();
   start("ab");
-  reader_.api.delete_range({.key = "/", .range_end = "0"}, seconds(1), [](const auto&) {});
-  EXPECT_EQ(after(1), "AB");
-  EXPECT_EQ(after(10), "ab");
+  for (const char* prefix : {"/", "/witan/services/web/"}) {
+    reader_.api.delete_range({.key = prefix, .range_end = prefix_end(prefix)}, seconds(1), [](const auto&) {});
+    EXPECT_EQ(after(1), "AB");
+    EXPECT_EQ(after(9), "ab");
+  }
+  etcd_.erase("/witan/checks/a/status:a");
   etcd_.erase("/witan/services/web/a/a");
   EXPECT_EQ(after(20), "b");
 }

@@ -31,6 +31,7 @@ Result<std::string> encode_instance_file(std::string_view service, const Instanc
 
 Result<std::vector<InstanceEntry>> decode_instance_file(std::string_view service, std::string_view text) {
   constexpr uint64_t kLatestMs = uint64_t{1} << 42;  // in the year 2109, so that differences do not overflow
+  if (text.empty()) return fail(Code::Invalid, "it is empty");
   const wire::JsonDocument document(text);
   TRY(document.check());
   const wire::Json in = document.root();
@@ -38,7 +39,7 @@ Result<std::vector<InstanceEntry>> decode_instance_file(std::string_view service
     return fail(Code::Invalid, "it is no list of instances in format 1");
   }
   if (registry::segment(in["service"].text()) != registry::segment(service)) {
-    return fail(Code::Invalid, "it belongs to another service");
+    return fail(Code::Exists, "it belongs to another service");
   }
   std::vector<InstanceEntry> entries;
   for (const wire::Json& each : in["instances"].items()) {

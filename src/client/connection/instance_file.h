@@ -16,7 +16,7 @@ inline constexpr size_t kMaxInstanceFileMiB = 64;
 
 // Writes the usable instances. Errors: Exhausted above the limit.
 Result<std::string> encode_instance_file(std::string_view service, const InstanceSet& instances);
-// Errors: Invalid, also for the file of another service.
+// Errors: Invalid; Exists for the file of another service.
 Result<std::vector<InstanceEntry>> decode_instance_file(std::string_view service, std::string_view text);
 
 }  // namespace witan::client

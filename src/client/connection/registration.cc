@@ -62,7 +62,7 @@ class Registration::Writer {
   }
   // Ignores the requests of the previous lease from now on.
   void restart() {
-    release_fence();
+    release_instance();
     lease_ = session_.lease();
     pause_.cancel();
     busy_ = keep_fence_ = false;
@@ -114,10 +114,11 @@ class Registration::Writer {
   }
   static RequestOp erase(std::string key) { return {DeleteRangeRequest{.key = std::move(key)}}; }
 
-  // Registers again if the fence is deleted, which happens when the registry is emptied. The deletion of the instance
-  // alone is a deliberate deregistration, and stays.
-  void hold_fence(Revision created);
-  void release_fence() { session_.held_keys().remove(fence_key(), std::exchange(held_fence_, 0)); }
+  // Calls check_deletion() when the session finds that the instance with this create revision is gone.
+  void hold_instance(Revision created);
+  void release_instance() { session_.held_keys().remove(key_of(service_), std::exchange(held_instance_, 0)); }
+  // Registers again, unless the instance was deregistered.
+  void check_deletion(Revision created);
   void proceed();
   void on_read(const TxnResponse& read);
   bool is_successor(const KeyValue& instance, const KeyValue& its_fence) const;
@@ -139,12 +140,12 @@ class Registration::Writer {
   std::optional<Error> invalid_;
   Session::ListenerId listener_ = 0;
   LeaseId lease_ = 0;
-  uint64_t wanted_ = 1;      // the version of the state that the program asks for
-  uint64_t written_ = 0;     // the version that was written under lease_, or given up because of a successor
-  Result<> outcome_;         // of written_
-  Revision begun_ = 0;       // the revision of the read before the first write that may have been executed
-  LeaseId last_used_ = 0;    // the lease of the last write that may have been executed; 0: begun_ can still rise
-  Revision held_fence_ = 0;  // its create revision
+  uint64_t wanted_ = 1;         // the version of the state that the program asks for
+  uint64_t written_ = 0;        // the version that was written under lease_, or given up because of a successor
+  Result<> outcome_;            // of written_
+  Revision begun_ = 0;          // the revision of the read before the first write that may have been executed
+  LeaseId last_used_ = 0;       // the lease of the last write that may have been executed; 0: begun_ can still rise
+  Revision held_instance_ = 0;  // its create revision
   bool closed_ = false;
   bool has_said_farewell_ = false;
   bool busy_ = false;        // a request or a pause is in progress
@@ -189,15 +190,27 @@ std::optional<TxnRequest> Registration::Writer::farewell() const {
                     .use_reserve = true};
 }
 
-void Registration::Writer::hold_fence(Revision created) {
-  if (closed_ || held_fence_ == created) return;
-  release_fence();
-  held_fence_ = created;
-  session_.held_keys().add(fence_key(), created, guard_.wrap([this] {
-    held_fence_ = 0;
-    ++wanted_;
-    proceed();
-  }));
+void Registration::Writer::hold_instance(Revision created) {
+  if (closed_ || held_instance_ == created) return;
+  release_instance();
+  held_instance_ = created;
+  session_.held_keys().add(key_of(service_), created,
+                           guard_.wrap([this] { check_deletion(std::exchange(held_instance_, 0)); }));
+}
+
+// A deregistration through Consul's API, and the end of a successor, delete the instance with its checks and leave the
+// fence. The deletion of a prefix either leaves the check, too, or takes all three keys.
+void Registration::Writer::check_deletion(Revision created) {
+  const TxnRequest is_deregistered{.compare = {Compare::create_revision(fence_key(), CompareResult::Greater, 0),
+                                               Compare::create_revision(key_of(reported_), CompareResult::Equal, 0)}};
+  api_.txn(is_deregistered, kRegistrationTimeout,
+           guard_.wrap([this, created, lease = lease_](const Result<TxnResponse>& response) {
+             if (lease != lease_ || closed_ || held_instance_ != 0) return;
+             if (!response) return hold_instance(created);  // the next renewal asks again
+             if (response->succeeded) return;
+             ++wanted_;
+             proceed();
+           }));
 }
 
 void Registration::Writer::on_read(const TxnResponse& read) {
@@ -226,7 +239,7 @@ bool Registration::Writer::is_successor(const KeyValue& instance, const KeyValue
 
 void Registration::Writer::write(const KeyValue& fence, const KeyValue& instance) {
   if (fence.mod_revision != 0 && !is_own(fence)) keep_fence_ = true;
-  if (closed_ && is_own(fence)) release_fence();  // a successor in this session holds the same key
+  if (closed_ && is_own(fence)) release_instance();  // a successor in this session holds the same key
   TxnRequest request;
   request.compare = {Compare::mod_revision(fence_key(), CompareResult::Equal, fence.mod_revision),
                      Compare::mod_revision(key_of(service_), CompareResult::Equal, instance.mod_revision)};
@@ -236,8 +249,8 @@ void Registration::Writer::write(const KeyValue& fence, const KeyValue& instance
   const LeaseId used_before = std::exchange(last_used_, lease_);
   send(
       request,
-      [this, version = wanted_, created = fence.create_revision](const TxnResponse& written) {
-        hold_fence(created != 0 ? created : written.header.revision);
+      [this, version = wanted_, created = instance.create_revision](const TxnResponse& written) {
+        hold_instance(created != 0 ? created : written.header.revision);
         finish(version, {});
       },
       [this, used_before] { last_used_ = used_before; });

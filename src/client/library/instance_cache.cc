@@ -21,7 +21,7 @@ Result<std::optional<client::InstanceSet>> read_instance_file(os::ReplacedFile& 
   }();
   if (entries) return std::optional(client::cached_instances(*entries));
   if (entries.error().code == Code::NotFound) return std::optional<client::InstanceSet>();
-  return fail(Code::Io, fmt::format("the file {} was not used: {}", path, entries.error().message));
+  return fail(entries.error().code, fmt::format("the file {} was not used: {}", path, entries.error().message));
 }
 
 struct InstanceCache::State {

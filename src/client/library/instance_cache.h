@@ -11,7 +11,7 @@
 
 namespace witan::library {
 
-// Returns the instances of a file; none if the file does not exist. Errors: Io, with the path and the cause.
+// Returns the instances of a file; none if the file does not exist. An error has the path and the cause.
 Result<std::optional<client::InstanceSet>> read_instance_file(os::ReplacedFile& file, const std::string& path,
                                                               const std::string& service);
 

@@ -15,7 +15,6 @@
 #include "program/cli/reloaded_file.h"
 #include "program/cli/terminal.h"
 #include "program/cli/until_signal.h"
-#include "witan/troubles.h"
 
 namespace witan::cli {
 namespace {
@@ -38,11 +37,11 @@ class InstanceFileWriter {
       : name_(arguments.text("NAME")), path_(arguments.text("--follow")), reload_(arguments.text("--reload")),
         limit_(arguments.duration("--limit", seconds(10))), json_(command.json), file_(path_, !reload_.empty()) {}
 
-  // Returns the instances of the existing file. Error: the file cannot be replaced.
+  // Returns the instances of the existing file. Error: the file cannot be replaced, or belongs to another service.
   Result<std::optional<client::InstanceSet>> open() {
     TRY(file_.file().check());
     auto instances = library::read_instance_file(file_.file(), path_, name_);
-    if (instances) return instances;
+    if (instances || instances.error().code == Code::Exists) return instances;
     print_error("witan: " + instances.error().message);
     return std::optional<client::InstanceSet>();
   }
@@ -117,7 +116,7 @@ int follow_service_file(const Client& client, const ClientCommand& command, cons
   InstanceFileWriter writer(command, arguments);
   const auto cached = writer.open();
   if (!cached) return fail_without_advice(kTask, cached.error());
-  const Watch troubles = watch_troubles(client, [](const Error& error) { print_error("witan: " + error.message); });
+
   const Service service =
       library::follow_with(Registry(client), arguments.text("NAME"), {.guard = rule, .cached = *cached});
   std::stop_source stop;

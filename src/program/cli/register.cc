@@ -16,7 +16,6 @@
 #include "program/cli/terminal.h"
 #include "witan/exit.h"
 #include "witan/service_policy.h"
-#include "witan/troubles.h"
 
 namespace witan::cli {
 namespace {
@@ -154,7 +153,7 @@ int register_program(const Client& client, const ClientCommand& command, const A
   }
 
   SignalQueue signals;
-  const Watch troubles = watch_troubles(client, [](const Error& error) { print_error("witan: " + error.message); });
+
   const Session session(client, arguments.duration("--ttl", seconds(10)));
   Registration registration = register_with_weight(session, arguments.text("NAME"), *instance,
                                                    static_cast<uint16_t>(arguments.number("--weight", 1)), *probe);

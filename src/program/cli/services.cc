@@ -91,6 +91,7 @@ std::string instance_json(const registry::Instance& instance, const RegistryCopy
   out.open('{').field("service", service.name).field("node", service.node).field("id", service.id);
   out.field("address", instance.address()).field("port", service.port).field("zone", service.zone);
   out.field("tags", service.tags).field("meta", service.meta).field("key", service.source.key);
+  if (service.weight != 1) out.field("weight", service.weight);
   out.field("health", status_name(instance.status())).key("checks").open('[');
   for (const registry::CheckPtr& check : instance.checks) {
     out.open('{').field("id", check->id).field("status", status_name(check->status)).field("output", check->output);

@@ -184,6 +184,17 @@ void Board::follow_heirs(Entry& entry) const {
   if (has_new_owner) entry.owners_damaged = true;
 }
 
+Members Board::heirs_of_holders(const Entry& entry) const {
+  if (!entry.holders) return {};
+  Members heirs;
+  for (const Holder& holder : entry.holders->current) heirs.push_back(participants_.heir_of(holder));
+  if (entry.holders->current.empty()) {
+    for (const FormerHolder& former : entry.holders->former) heirs.push_back(participants_.heir_of(former.holder));
+  }
+  std::erase_if(heirs, [](const MemberRef& heir) { return heir == nullptr || !heir->counted; });
+  return heirs;
+}
+
 void Board::time_wait(PartitionId partition, const Comparison& comparison) {
   Entry& entry = entries_[partition];
   if (entry.skips_at) pauses_.erase({*entry.skips_at, partition});
@@ -474,6 +485,8 @@ PlanJob Board::plan_job() {
       present.add(row, member->index);
     };
     const Entry& entry = entries_[job.rows[row]];
+    // A partition without a replica starts again where its data is, so any other target would cost a copy.
+    if (entry.loads.empty()) std::ranges::for_each(heirs_of_holders(entry), add);
     // A lost primary stays first, so that the planner prefers none of the other replicas.
     const bool is_vacant =
         !entry.owners.empty() && !entry.owners[0]->counted && std::ranges::none_of(entry.loads, &Entry::Load::primary);

@@ -127,6 +127,8 @@ class Board {
   void review_weights();
   // Gives the places of absent owners to their heirs, so that a new id moves no data.
   void follow_heirs(Entry& entry) const;
+  // The participants that have the storage of the partition's last holders under new ids.
+  Members heirs_of_holders(const Entry& entry) const;
   // Starts or ends the timeout of a partition that waits for holders.
   void time_wait(PartitionId partition, const Comparison& comparison);
   // Returns the orders of decide(), without the repetitions of copies whose pause has not ended.

@@ -67,15 +67,21 @@ class Comparer {
 
   // ---- Holders that return
 
+  // Renames all holders in one step, because two ids may have swapped their disks.
   void follow_storages() {
-    for (const Holder& holder : std::vector(holders_.current)) {
+    std::vector<Holder> renamed;
+    for (const Holder& holder : holders_.current) {
       const MemberRef heir = input_.participants.heir_of(holder);
-      if (heir == nullptr) continue;
-      // An entry of the heir's id with another storage names other data, which must not be forgotten.
-      if (holders_.has_id(heir->id) && !holders_.find(heir->as_holder(), Strictness::Strict)) continue;
-      holders_.retire(holder.id);
-      holders_.admit(heir->as_holder());
+      const Holder next = heir != nullptr ? heir->as_holder() : holder;
+      if (std::ranges::count(renamed, next) > 0) continue;  // the primary has admitted the heir already
+      // Two entries would have one id. Neither may be forgotten, so the partition waits for the missing disk.
+      if (std::ranges::count(renamed, next.id, &Holder::id) > 0) return;
+      renamed.push_back(next);
     }
+    for (const Holder& holder : holders_.current) {
+      if (std::ranges::count(renamed, holder) == 0) record_.unconfirm(holder.id);
+    }
+    holders_.current = std::move(renamed);
   }
 
   // Keeps an unconfirmed holder offline until its data is known to be no newer than the primary's.
@@ -171,6 +177,7 @@ class Comparer {
     }
     if (!best) return wait("no holder can serve");
 
+    // The last promotion may have had a write that was never acknowledged, so a confirmed holder may be below it.
     const auto vouches = [&](const Answer& each) {
       return each.version && each.version <= best && record_.is_confirmed(each.member->as_incarnation());
     };
@@ -237,7 +244,8 @@ class Comparer {
     for (const Answer& each : answers_) facts.push_back(fmt::format("{} {}", each.holder.id, describe(each)));
     result_.state = Comparison::State::Waiting;
     result_.obstacle =
-        fmt::format("{} ({}): bring the holders back, or accept the loss of data", cause, fmt::join(facts, ", "));
+        fmt::format("{} ({}): start the missing holders, repair and restart the others, or accept the loss of data",
+                    cause, fmt::join(facts, ", "));
   }
 
   std::string describe(const Answer& answer) const {

@@ -9,6 +9,9 @@
 //   - Otherwise any holder may be the only one with all writes, so all holders must answer.
 //   - A timeout *skips* the holders that have not answered. A skipped holder is asked when it returns, and stops the
 //     partition if its data is newer than the data with which the partition has gone on.
+//
+// The holders with the highest version become *eligible*: only they may *claim* the slot of the primary. The rules are
+// those of docs/reference/guarantees/placement.md.
 #pragma once
 
 #include <cstdint>

@@ -146,6 +146,19 @@ TEST_F(VersionsTest, HolderFollowsOnlyAUniqueStorage) {
   EXPECT_EQ(record(), "1: b/");
 }
 
+TEST_F(VersionsTest, HoldersFollowSwappedDisks) {
+  etcd_.put(kKeys.holders(0), encode(Holders{.epoch = 1, .current = {{"a", "old"}, {"b", "new"}}}));
+  define(comparing(2));
+  prefer("ba");
+  start("b", {.storage = "old"}).version = {1, 1};
+  run();
+  EXPECT_EQ(primary(), "");
+  start("a", {.storage = "new"}).version = {1, 2};
+  run();
+  EXPECT_EQ(primary(), "a");
+  EXPECT_EQ(record(), "1: ba/");
+}
+
 TEST_F(VersionsTest, WithoutVersionsANewIdOnlyBeginsTheNextEpoch) {
   define({.partitions = 1, .delay = {}, .max_absent_percent = 100, .strictness = kStrict});
   start("a", {.storage = "disk"});
@@ -159,6 +172,19 @@ TEST_F(VersionsTest, WithoutVersionsANewIdOnlyBeginsTheNextEpoch) {
   etcd_.put(kKeys.holders(0), encode(Holders{.epoch = 1, .former = {{{"a", "disk"}, 1}}}));
   run();
   EXPECT_EQ(record(), "2: c/a");
+}
+
+TEST_F(VersionsTest, PartitionThatBeginsOnItsOldStorageIsPlannedThere) {
+  define({.partitions = 1, .delay = {}, .max_absent_percent = 100, .strictness = kStrict});
+  start("a", {.storage = "disk"});
+  run();
+  crash("a");
+  for (const std::string id : {"b", "c", "d", "e"}) start(id, {.storage = id == "d" ? "disk" : id});
+  run(seconds(5));
+  etcd_.put(kKeys.holders(0), encode(Holders{.epoch = 1, .former = {{{"a", "disk"}, 1}}}));
+  run(seconds(5));
+  EXPECT_EQ(primary(), "d");
+  for (const std::string id : {"b", "c", "e"}) EXPECT_EQ(at(id).count("replica"), 0) << id;
 }
 
 }  // namespace witan::placement::participant_test

@@ -141,6 +141,11 @@ HopData describe_ascent(const Ascent& ascent, const Holder& self, const HolderVi
   HopData data{.origin = Origin::Copy, .epoch = stored.epoch};
   if (const auto former = stored.record ? stored.record->find_former(self, strictness) : std::nullopt) {
     data.held_epoch = stored.record->former[*former].epoch;
+  } else if (stored.record && stored.record->versions) {
+    const std::vector<FormerHolder>& all = stored.record->former;
+    const auto renamed =
+        std::ranges::find_if(all, [&](const auto& each) { return has_same_storage(each.holder, self); });
+    if (renamed != all.end()) data.held_epoch = renamed->epoch;
   }
   const bool is_confirmed =
       !stored.record || !stored.record->versions || stored.record->versions->is_confirmed(ascent.ticket.replica);

@@ -40,7 +40,7 @@ std::optional<client::TxnRequest> loss_acceptance(const Board& board, const Keys
   const Scene scene = board.scene_of(entry);
   const Holders before = scene.holders.value_or(Holders{.epoch = 1});
   const bool waits = waits_for_holders(board, entry, scene);
-  if (!waits && (!before.versions || before.versions->skipped.empty())) return {};
+  if (!waits && scene.comparison.state != Comparison::State::Stopped) return {};
 
   Holders next = before;
   std::vector<client::Compare> conditions;
@@ -56,12 +56,26 @@ std::optional<client::TxnRequest> loss_acceptance(const Board& board, const Keys
     }
     if (next.versions) next.versions->promoted = {};
   }
-  if (next.versions) next.versions->skipped.clear();
+  // Holders that have not returned yet stay protected, unless no data is left to compare them with.
+  const auto is_given_up = [&](const SkippedHolder& each) { return each.newer || next.current.empty(); };
+  if (next.versions) std::erase_if(next.versions->skipped, is_given_up);
   // Without holders, the claim of the next primary begins the epoch.
   if (!next.current.empty()) next.epoch = next.next_epoch();
   client::TxnRequest request = holders_replacement(board, keys, partition, next);
   request.compare.insert(request.compare.end(), conditions.begin(), conditions.end());
   return request;
+}
+
+// The primary may keep running, because the new epoch only tells the former holders to save their data.
+std::optional<client::TxnRequest> skip_acceptance(const Board& board, const Keys& keys, PartitionId partition,
+                                                  const std::string& id) {
+  Holders next = board.scene_of(board.partitions()[partition]).holders.value_or(Holders());
+  if (!next.versions) return {};
+  const size_t erased = std::erase_if(next.versions->skipped,
+                                      [&](const SkippedHolder& each) { return each.holder.id == id && !each.newer; });
+  if (erased == 0) return {};
+  next.epoch = next.next_epoch();
+  return holders_replacement(board, keys, partition, next);
 }
 
 std::optional<client::TxnRequest> return_to_holder(const Board& board, const Keys& keys, PartitionId partition,

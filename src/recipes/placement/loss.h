@@ -12,10 +12,14 @@ namespace witan::placement {
 // Whether the partition of the scene gets no primary before a holder returns, or an operator gives the holders up.
 bool waits_for_holders(const Board& board, const Partition& partition, const Scene& scene);
 
-// Returns the transaction that gives up the holders for which a partition waits, and its skipped holders; none if there
+// Returns the transaction that gives up the holders for which a partition waits or has stopped; none if there
 // are no such holders. The transaction fails if an awaited holder has returned after `read_at`, the board's revision.
 std::optional<client::TxnRequest> loss_acceptance(const Board& board, const Keys& keys, PartitionId partition,
                                                   client::Revision read_at);
+
+// Returns the transaction that gives up a skipped holder which has not returned; none if `id` is no such holder.
+std::optional<client::TxnRequest> skip_acceptance(const Board& board, const Keys& keys, PartitionId partition,
+                                                  const std::string& id);
 
 // Returns the transaction that makes a skipped holder with newer data the only holder; none if `id` is no such holder.
 // The transaction fails until the primary has stepped down.

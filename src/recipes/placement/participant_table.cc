@@ -31,7 +31,7 @@ MemberRef ParticipantTable::heir_of(const Holder& entry) const {
   const auto users = storages_.find(entry.storage);
   if (users == storages_.end()) return nullptr;
   const MemberRef owner = find(entry.id);
-  if (owner != nullptr && owner->live() != nullptr) return nullptr;
+  if (owner != nullptr && owner->live() != nullptr && owner->as_holder() == entry) return nullptr;
   MemberRef heir;
   for (const std::string& id : users->second) {
     if (id == entry.id) continue;

@@ -92,8 +92,8 @@ class ParticipantTable {
   MemberRef find(std::string_view id) const;
   const std::map<std::string, MemberRef, std::less<>>& members() const { return members_; }
 
-  // The participant that runs on the entry's storage under another id. Null unless the entry's own participant is
-  // absent, and no third participant has that identity of storage. Valid after review().
+  // The participant that runs on the entry's storage under another id. Null if the entry's own id still runs on that
+  // storage, or if a third participant has the same identity of storage. Valid after review().
   MemberRef heir_of(const Holder& entry) const;
 
   // Takes a change of a registration, a member's key or a drain. Errors: the value is unreadable.

@@ -130,9 +130,10 @@ void Reconciler::begin_plan() {
                  }));
 }
 
-// A reader can repeat the built-in planner, but only the controller knows the results of a program's planner.
+// A reader can repeat the built-in planner, but only the controller knows the results of a program's planner. With
+// weights, the rest of a running plan can be within the tolerance, so a reader's plan would miss that rest.
 void Reconciler::publish() {
-  record_.idle = board_.definition().own_planner && board_.is_idle();
+  record_.idle = (board_.definition().own_planner || board_.definition().extensions.has_weights()) && board_.is_idle();
   if (published_ == record_ || published_over_ == record_modified_) return;
   published_over_ = record_modified_;
   client::Write write;

@@ -145,7 +145,7 @@ struct DrainRecord {
 struct ControllerRecord {
   std::string name;
   std::string problem{};       // of the last plan
-  bool idle = false;           // with a planner of its own: the plan is carried out
+  bool idle = false;           // with weights or a planner of its own: the plan is carried out
   bool tracks_holders = true;  // false in the record of a program that knows no holders
   bool knows_extensions = true;
 

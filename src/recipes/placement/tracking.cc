@@ -175,7 +175,7 @@ MemberRef present_member(const Holder& entry, const ParticipantTable& participan
 }
 
 std::string hindrance_of(const Holder& holder, const ParticipantTable& participants, const Definition& definition) {
-  if (const MemberRef heir = participants.heir_of(holder)) return "is absent, and " + heir->id + " has its storage";
+  if (const MemberRef heir = participants.heir_of(holder)) return "has left its storage to " + heir->id;
   const MemberRef member = participants.find(holder.id);
   if (member == nullptr || member->live() == nullptr) return "is absent";
   if (!matches(holder, member->as_holder(), definition.strictness)) return "runs with another storage";

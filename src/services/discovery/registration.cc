@@ -9,6 +9,7 @@
 #include "foundation/base/utf8.h"
 #include "services/discovery/entries.h"
 #include "services/discovery/proxies.h"
+#include "services/registry/absence.h"
 
 namespace witan::discovery {
 namespace {
@@ -249,6 +250,7 @@ bool is_worth_writing(const View& view, const registry::Check& check, registry::
                       WallTime now) {
   if (status != check.status) return true;
   if (stored_output(check, output) == check.output) return false;
+  if (is_silent(check)) return true;  // guards keep an instance until its output shows a real failure
   const store::VersionRef version = view.find(check.source.key);
   return check.output.empty() || std::abs(now.ms - version->modified.ms()) >= kOutputInterval / milliseconds(1);
 }

@@ -19,7 +19,7 @@ std::optional<std::string_view> node_segment_of(std::string_view key) {
 
 }  // namespace
 
-// Released members and agents mark an expiry only by Consul's text.
+// The record has no field for an expiry, so Consul's text in the output decides. A probe that has run has an output.
 bool is_silent(const Check& check) {
   if (check.status != Status::Critical) return false;
   if (check.id == kMemberCheck) return check.origin == kOriginAgent;

@@ -32,20 +32,19 @@ void InstanceGuard::lose(const std::string& name, Lost loss) {
 }
 
 // Leases with one cause end at different times, so all losses of the window count together, and the first lost
-// instances come back when a later loss exceeds the share. The share refers to the population before these losses,
-// because a restore can add old instances in the same moment.
+// instances come back when a later loss exceeds the share. The share refers to the largest population before one of
+// these losses, and not to the present one, because a restore can add old instances in the same moment.
 void InstanceGuard::settle(Instant now) {
   std::erase_if(
       lost_, [&](const auto& each) { return now >= each.second.kept_until.value_or(each.second.at + rule_.window); });
   size_t recent = 0;
-  const Lost* first = nullptr;
+  size_t population = 0;
   for (const auto& [name, loss] : lost_) {
     if (loss.population == 0 || now >= loss.at + rule_.window) continue;
     ++recent;
-    if (first == nullptr || std::pair(loss.at, first->population) < std::pair(first->at, loss.population))
-      first = &loss;
+    population = std::max(population, loss.population);
   }
-  const bool keeps = first != nullptr && rule_.is_too_many(recent, first->population);
+  const bool keeps = rule_.is_too_many(recent, population);
   kept_ = 0;
   next_end_ = Instant::never();
   for (auto& [name, loss] : lost_) {

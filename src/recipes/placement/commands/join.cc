@@ -17,6 +17,7 @@
 #include <fmt/format.h>
 
 #include "foundation/base/utf8.h"
+#include "foundation/os/input_file.h"
 #include "foundation/os/programs/job.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
@@ -134,7 +135,7 @@ Result<DataVersion> run_version_command(const Arguments& arguments, int partitio
                    .variables = {"WITAN_ID=" + arguments.text("--id"), fmt::format("WITAN_PARTITION={}", partition)},
                    .timeout = kLimit}));
   if (result.exit_code != 0 || result.stopped) return fail(Code::Io, transition_failure(std::move(result)));
-  const Result<placement::Version> version = placement::parse_version(result.output);
+  const Result<placement::Version> version = placement::parse_version(os::normalize_text(result.output).value_or(""));
   if (!version) return fail(Code::Invalid, "the output of --version-command: " + version.error().message);
   return DataVersion{version->token, version->sequence};
 }

@@ -23,6 +23,8 @@ constexpr std::string_view kPlacementVersionsHelp = R"(Examples:
       after all holders of a partition were down, skips those that have not returned in this time
   witan placement versions /placement/db
       prints the settings and the skipped holders
+  witan placement versions /placement/db --give-up db3
+      forgets the skipped holder db3, whose disk is gone for good
   witan placement versions /placement/db --keep 7=db2
       continues the stopped partition 7 from the newer data of db2; the writes since db2 was skipped are lost
 `witan placement set --accept-data-loss 7` makes the opposite choice, and gives up the data of db2.
@@ -66,24 +68,33 @@ int run_placement_versions(const Client& client, const ClientCommand& command, c
   std::optional<Duration> timeout;
   if (arguments.has("--holder-timeout")) timeout = arguments.duration("--holder-timeout", {});
   if (timeout && compare != "on") return fail_usage("--holder-timeout needs --compare on");
+  const auto& given = arguments.texts;
+  if (given.count("--compare") + given.count("--keep") + given.count("--give-up") > 1) {
+    return fail_usage("--compare, --keep and --give-up exclude each other: use a command for each");
+  }
   const std::string name = arguments.text("NAME");
   const DataVersions versions(Placement(client, name));
   Result<> changed;
-  if (arguments.has("--keep")) {
-    if (!compare.empty()) return fail_usage("--keep and --compare exclude each other: use two commands");
+  std::string done;
+  if (arguments.has("--give-up")) {
+    const Result<int> count = versions.give_up(arguments.text("--give-up"));
+    if (!count) changed = count.error();
+    done = fmt::format("Gave up the holder in {}.\n", counted(static_cast<size_t>(count.value_or(0)), "partition"));
+  } else if (arguments.has("--keep")) {
     const std::string keep = arguments.text("--keep");
     const size_t equals = keep.find('=');
     int partition = 0;
     const bool is_number = absl::SimpleAtoi(keep.substr(0, equals), &partition);
     if (!is_number || equals == std::string::npos) return fail_usage("--keep: expected PARTITION=ID, such as 7=db2");
     changed = versions.keep_data_of(partition, keep.substr(equals + 1));
+    done = fmt::format("Partition {} continues from that holder. The writes without it are lost.\n", partition);
   } else if (!compare.empty()) {
     changed = compare == "on" ? versions.enable(timeout) : versions.disable();
   }
   if (!changed) return fail_with_named(command, "change " + one_line_of(name), changed.error());
   const Result<VersionStatus> status = versions.status();
   if (!status) return fail_reading_named(command, "show " + one_line_of(name), status.error());
-  return print_now(command.json ? versions_json(*status) : versions_text(*status));
+  return print_now(command.json ? versions_json(*status) : done + versions_text(*status));
 }
 
 }  // namespace
@@ -96,6 +107,7 @@ Subcommand placement_versions_command() {
           .parameters = {{"NAME", Name, "the placement, which must be strict", {}, true},
                          {"--compare", Choice, "switch the comparison on or off", "on|off"},
                          {"--holder-timeout", Duration, "longest wait for all holders; 0s: no limit", "DURATION"},
+                         {"--give-up", Name, "forget this skipped holder; writes that only it has are lost", "ID"},
                          {"--keep", Name, "continue a stopped partition from the data of this holder", "PARTITION=ID"}},
           .run = run_placement_versions};
 }

@@ -48,8 +48,10 @@ std::string skipped_text(const placement::Scene& scene) {
     if (!each.newer) ids.push_back(each.holder.id);
   }
   if (ids.empty()) return {};
-  return fmt::format("{}, so acknowledged writes may be missing: bring the holders back, or accept the loss of data",
-                     fmt::join(ids, ", "));
+  return fmt::format(
+      "{}, so acknowledged writes may be missing: bring the holders back, or give them up (`witan placement versions "
+      "--give-up`)",
+      fmt::join(ids, ", "));
 }
 
 // One kind of problem, over all partitions.

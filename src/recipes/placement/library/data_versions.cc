@@ -37,7 +37,7 @@ Result<> DataVersions::disable() const {
     if (scene.comparison.state == placement::Comparison::State::Done && scene.holders->versions->skipped.empty())
       continue;
     return fail(Code::Refused, fmt::format("nothing was changed, because the holders of partition {} have yet to be "
-                                           "compared: bring them back, or accept the loss of data",
+                                           "compared: bring them back, or give them up",
                                            partition));
   }
   return change_extensions(access, [](placement::Extensions& extensions) {
@@ -78,6 +78,25 @@ Result<> DataVersions::keep_data_of(int partition, const std::string& id) const 
   if (TRY(run_placement_txn(*access.engine, *request)).succeeded) return {};
   return fail(Code::Refused,
               fmt::format("nothing was changed, because partition {} is still stopping: try again", partition));
+}
+
+Result<int> DataVersions::give_up(const std::string& id) const {
+  const auto access = TRY(library::PlacementAccess::of(placement_));
+  TRY(placement::check_id(id));
+  int count = 0;
+  // A primary can change its holders after the survey, which then has to be repeated.
+  for (bool is_done = false; !is_done;) {
+    is_done = true;
+    const auto survey = TRY(access.survey());
+    for (placement::PartitionId each = 0; each < survey->board().partitions().size(); ++each) {
+      const auto request = skip_acceptance(survey->board(), access.keys, each, id);
+      if (!request) continue;
+      const bool succeeded = TRY(run_placement_txn(*access.engine, *request)).succeeded;
+      count += succeeded ? 1 : 0;
+      is_done = is_done && succeeded;
+    }
+  }
+  return count;
 }
 
 }  // namespace witan

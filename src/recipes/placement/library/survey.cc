@@ -212,6 +212,7 @@ PlacementStatus PlacementSurvey::status() {
   board_.settle(SIZE_MAX);
   status.settled =
       board_.is_idle() && (!definition.own_planner || (controller_ && controller_->idle && records_are_current_));
+  if (definition.extensions.has_weights() && controller_ && !controller_->idle) status.settled = false;
   // A finished copy survives the loss of its source only when the controller has recorded the copy.
   const bool records_holders = controller_ && controller_->tracks_holders;
   if (records_holders && std::ranges::any_of(board_.partitions(), &placement::Board::Entry::holders_due)) {

@@ -1,12 +1,14 @@
 // A round first makes the changes that are needed: it places the missing replicas, and moves those that break a rule.
 // It then levels a copy, and keeps the copy only if the gain exceeds the tolerance. The leveller works far more finely
 // than the tolerance, so the weights must drift for a while before the next gain is large enough. No state between two
-// plans is needed for that.
+// plans is needed for that. A row is the hosts of one partition (layout.h); packing.h defines the strain and the level.
 #include "recipes/placement/planner/weighted_planner.h"
 
 #include <algorithm>
+#include <functional>
 #include <numeric>
 #include <optional>
+#include <span>
 #include <utility>
 
 #include <fmt/format.h>
@@ -50,14 +52,50 @@ std::optional<HostIndex> best_host(const Packing& packing, size_t row, std::opti
   return best;
 }
 
+// The room of each host in one dimension, the largest first. It only shrinks while replicas are added.
+using Gaps = std::vector<std::pair<int64_t, HostIndex>>;
+
+std::vector<Gaps> gaps_by_dimension(const Packing& packing) {
+  std::vector<Gaps> all(packing.input().dimensions.size());
+  for (size_t i = 0; i < all.size(); ++i) {
+    for (const HostIndex host : packing.usable()) {
+      all[i].emplace_back(std::max<int64_t>(packing.input().hosts[host].capacities[i] - packing.used(host)[i], 0),
+                          host);
+    }
+    std::ranges::sort(all[i], std::greater());
+  }
+  return all;
+}
+
+// Whether some host has room for the row. Visits only the hosts with a large enough gap in the scarcest dimension.
+bool may_fit(const Packing& packing, size_t row, const std::vector<Gaps>& gaps) {
+  const Amounts& weights = packing.weights(row);
+  std::span<const Gaps::value_type> fewest = gaps.front();
+  for (size_t i = 0; i < gaps.size(); ++i) {
+    const auto end = std::ranges::partition_point(gaps[i], [&](const auto& gap) { return gap.first >= weights[i]; });
+    if (end - gaps[i].begin() < std::ssize(fewest)) fewest = {gaps[i].begin(), end};
+  }
+  return std::ranges::any_of(fewest, [&](const auto& gap) {
+    return packing.fits(gap.second, weights) && packing.zone_allows(row, packing.zone_of(gap.second), {});
+  });
+}
+
 // Gives each row up to `width` replicas. The heavy rows go first, so that the light rows can fill the gaps.
 void fill_rows(Packing& packing, const std::vector<uint32_t>& heaviest_first, size_t width, Room room) {
+  // A search without success visits all hosts, so may_fit() goes first once that has happened. The gaps are sorted
+  // again after this many rows without room, which spreads the cost of the sorting.
+  constexpr size_t kMissesOfSort = 256;
+  std::vector<Gaps> gaps;
+  size_t misses = 0;
   for (const uint32_t row : heaviest_first) {
-    while (packing.row(row).size() < width) {
+    while (packing.row(row).size() < width && (gaps.empty() || may_fit(packing, row, gaps))) {
       const std::optional<HostIndex> host = best_host(packing, row, {}, room);
       if (!host) break;
       packing.add(row, *host);
     }
+    if (packing.row(row).size() >= width || room != Room::Free) continue;
+    if (misses % kMissesOfSort == 0) gaps = gaps_by_dimension(packing);
+    ++misses;
   }
 }
 

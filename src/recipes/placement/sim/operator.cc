@@ -144,8 +144,7 @@ bool PlacementOperator::needs_operator(const placement::Scene& scene) const {
   if (scene.comparison.state == placement::Comparison::State::Waiting &&
       scene.comparison.available.size() == holders.current.size())
     return true;
-  return !std::ranges::all_of(holders.current, has_disk) ||
-         !std::ranges::all_of(holders.versions->skipped, has_disk, &placement::SkippedHolder::holder);
+  return !std::ranges::all_of(holders.current, has_disk);
 }
 
 void PlacementOperator::accept_losses(const Snapshot& keys, placement::Revision revision) {

@@ -75,16 +75,20 @@ std::string RecordedPlacement::unconverged(const verify::Truth& truth) const {
   // A controller carries out its last plan until the next one arrives, so the placement can converge twice.
   if (now() < plans_until + kFirstStep) return "a controller plans";
   size_t registrations = 0;
+  bool is_idle = !scene.definition.extensions.has_weights();
   for (const verify::KeyVersion& kv : placement_keys(keys, truth)) {
     const auto holds = [&](const auto& program) { return program.second->holds(kv.version.lease); };
     if (kv.version.lease != 0 && std::ranges::none_of(programs, holds)) return kv.key + " belongs to no program";
     const bool is_weights = keys.parse(kv.key).kind == placement::ParsedKey::Kind::Weights;
     if (is_weights && now() < truth.when(kv.version.mod_revision) + kStillness) return "weights have just changed";
     if (is_weights && kv.version.value.contains(std::to_string(kImpossibleWeight))) return "a weight does not fit";
+    if (kv.key.starts_with(keys.election()) && placement::decode<placement::ControllerRecord>(kv.version.value)->idle)
+      is_idle = true;
     registrations += kv.key.starts_with(keys.lives()) ? 1 : 0;
   }
   if (registrations != hosts.size()) return fmt::format("{} of {} participants run", registrations, hosts.size());
   const std::string missing = store_->unconverged();
+  if (missing.empty() && !is_idle) return "the controller has not carried out its plan";
   return !missing.empty() || is_planned(truth) ? missing : "the planner would move replicas";
 }
 

@@ -37,4 +37,14 @@ TEST(PlacementWorlds, AStrictPlacementKeepsAllAcknowledgedWrites) {
   run_worlds({5, 7, 13, 17}, "placement: writes acknowledged");
 }
 
+TEST(PlacementWorlds, ADiskFromAnOlderCopyCostsNoAcknowledgedWrite) {
+  run_worlds({110}, "fault: placement disk from an older copy");
+}
+
+TEST(PlacementWorlds, ALateHolderWithNewerDataStopsItsPartition) {
+  run_worlds({254}, "path: placement stopped for newer data");
+}
+
+TEST(PlacementWorlds, APlacementSettlesAfterChangesOfWeights) { run_worlds({319}, "placement: weights changed"); }
+
 }  // namespace witan::sim::placement_test
