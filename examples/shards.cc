@@ -6,8 +6,7 @@
 //   2. A replica that comes online catches up: the primary sends a copy, and then admits the replica as a holder.
 //   3. Only a holder is promoted, so each primary has all acknowledged writes. Without a holder, the partition waits.
 //   4. The holders report the versions of their data, and the newest one is promoted. So a disk that was put back from
-//   an
-//      older copy takes no count back, and a directory may return under another id.
+//      an older copy takes no count back, and a directory may return under another id.
 #include <witan/data_versions.h>
 #include <witan/participant.h>
 #include <witan/router.h>

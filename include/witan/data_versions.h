@@ -2,8 +2,8 @@
 // restore of the cluster, does not make a stale replica the primary (docs/learn/library/placement-versions.md).
 //
 //   witan::DataVersions(placement).enable();
-//   witan::with_versions(me, [&](int partition) { return version_on_disk(partition); }).run_with_data(stop, handler,
-//   data);
+//   const auto reader = [&](int partition) { return version_on_disk(partition); };
+//   witan::with_versions(me, reader).run_with_data(stop, handler, data);
 #pragma once
 
 #include <chrono>

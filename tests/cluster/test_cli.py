@@ -373,7 +373,7 @@ def test_examples_of_the_help_run(subject, tmp_path):
         text = subprocess.run([harness.require_witan(), command, "--help"], capture_output=True, text=True).stdout
         for example in re.findall(r"^  (witan .*)$", text.partition("Examples:")[2], flags=re.M):
             done = subprocess.run(["timeout", "2", "bash", "-c", example], env=os.environ | path, capture_output=True,
-                                  stdin=subprocess.DEVNULL, text=True)
+                                  stdin=subprocess.DEVNULL, text=True, cwd=tmp_path)
             assert done.returncode in (0, 124), (example, done.stdout, done.stderr)  # 124: it runs until Ctrl-C
             assert "witan: " not in done.stderr, (example, done.stderr)
             count += 1

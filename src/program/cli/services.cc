@@ -22,7 +22,7 @@ constexpr std::string_view kServicesHelp = R"(Examples:
       prints an object for each instance, which also has its tags, its key and the output of its checks
   witan services --problems
       prints each key of the registry that readers skip, a tab and the reason
-  witan services web --follow web.json --guard --reload 'kill -HUP 4711'
+  witan services web --follow web.json --guard --reload 'date >> changes.log'
       keeps the usable instances in a file of JSON until a signal, also if most of them expire or vanish at once
 )";
 
