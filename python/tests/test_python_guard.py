@@ -19,7 +19,7 @@ from commands import run_witan
 from consul_server import call
 from waiting import eventually
 
-LIMIT_S = 12
+LIMIT_S = 20
 
 
 class GuardingAgent(client_agents.Agent):

@@ -72,9 +72,11 @@ def test_end_of_a_program_acts_at_once_and_an_expiry_is_kept_across_restarts(mem
     wait_for(follower, "of which the guard keeps 1")
     assert follower.interrupt() == 0
     assert "another service" in witan("services", "db", "--follow", file, endpoints=member.endpoint, code=1)
-    end = listed(file)[0]["kept_until_ms"]
+    # As if the follower had been down for 100 s.
+    end = listed(file)[0]["kept_until_ms"] - 100_000
+    file.write_text(file.read_text().replace(str(end + 100_000), str(end)))
     wait_for(start("services", "web", "--follow", file, "--guard"), "of which the guard keeps 1")
-    assert abs(listed(file)[0]["kept_until_ms"] - end) < 100
+    assert abs(listed(file)[0]["kept_until_ms"] - end) < 10_000
 
 
 def test_program_and_follower_start_without_the_cluster(member, start, tmp_path):

@@ -143,14 +143,15 @@ void Api::revoke(const LeaseRevokeRequest& request, Duration timeout, Done<Lease
 
 void Api::revoke_after(const std::vector<TxnRequest>& first, LeaseId lease, Duration timeout) {
   constexpr Duration kAttempt = milliseconds(500);  // half of the time for which the exit of a process waits
-  const auto revoke_now = [this, lease, timeout] {
-    revoke({.id = lease}, timeout, [](const Result<LeaseRevokeResponse>&) {});
+  // One release spans both steps, because a wait ignores the releases that begin after it.
+  const auto revoke_now = [this, lease, timeout, release = releases_.begin()] {
+    revoke({.id = lease}, timeout, [release](const Result<LeaseRevokeResponse>&) {});
   };
   if (first.empty()) return revoke_now();
   ++revoking_;
   const auto left = std::make_shared<size_t>(first.size());
   for (const TxnRequest& request : first) {
-    txn(request, kAttempt, [this, left, revoke_now, release = releases_.begin()](const Result<TxnResponse>&) {
+    txn(request, kAttempt, [this, left, revoke_now](const Result<TxnResponse>&) {
       --*left;
       if (*left > 0) return;
       --revoking_;

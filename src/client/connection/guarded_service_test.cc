@@ -97,6 +97,15 @@ TEST_F(GuardedServiceTest, DeliberateEndsAndLeadersAreNeverKept) {
   EXPECT_EQ(after(1), "ABCDEF");
 }
 
+TEST_F(GuardedServiceTest, WaitForReleasesCoversTheRevocationAfterTheFarewell) {
+  start("a");
+  running_['a']->session.close();
+  std::optional<size_t> keys_left;
+  running_['a']->process.api.releases().await(seconds(2), [&](const Result<>&) { keys_left = etcd_.keys(); });
+  loop_.run_for(seconds(1));
+  EXPECT_EQ(keys_left, 0U);
+}
+
 TEST_F(GuardedServiceTest, RegistrationReturnsToAnEmptiedRegistryButNotAfterItsDeregistration) {
   follow();
   start("ab");
