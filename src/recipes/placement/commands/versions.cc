@@ -63,6 +63,7 @@ std::string versions_text(const VersionStatus& status) {
   return out + "\n" + placement_table(std::move(rows));
 }
 
+// Makes at most one change, so that an error cannot hide another change that has succeeded. Then prints the status.
 int run_placement_versions(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const std::string compare = arguments.text("--compare");
   std::optional<Duration> timeout;

@@ -39,6 +39,7 @@ Result<std::map<int, DimensionAmounts>> read_weights_file(const std::string& pat
   return placement::parse_weights_json(text);
 }
 
+// Checks only the syntax, because the library checks the limits. The file goes first, so that --set overrides it.
 Result<WeightChange> weight_change_of(const Arguments& arguments) {
   const auto wrong = [](std::string_view flag, std::string_view value, const std::string& why) {
     return fail(Code::Invalid, fmt::format("{} {}: {}", flag, value, why));

@@ -229,6 +229,7 @@ Layout plan_by_weight(const PlanInput& input) {
   return layout;
 }
 
+// Gives one message for each kind of problem, with only its first cases, so that a large placement stays readable.
 std::vector<std::string> weight_problems(const PlanInput& input, const Layout& layout) {
   const Packing packing(input, layout);
   std::vector<std::string> incomplete;

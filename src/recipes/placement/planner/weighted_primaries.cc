@@ -83,6 +83,8 @@ bool differs_by_rank(std::vector<double> a, std::vector<double> b, double limit)
   return !std::ranges::equal(a, b, [limit](double x, double y) { return std::abs(x - y) <= limit; });
 }
 
+// Begins with the present order and the new replicas last, so that no state changes without a reason. Then fills the
+// places of the bounded states from the primary on, each from the hosts that the earlier places have left.
 Layout order_replicas(const Packing& packing, const Layout& present, const std::vector<uint32_t>& heaviest_first) {
   const PlanInput& input = packing.input();
   Layout layout(packing.rows(), input.replicas);
