@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "client/connection/error_kind.h"
 #include "foundation/base/check.h"
 #include "foundation/base/json.h"
 
@@ -73,8 +74,8 @@ void Pager::on_error(Error error, Instant deadline, Api::Done<RangeResponse> don
   if (error.code != Code::Exhausted) return done(std::move(error));
   const Duration rest = deadline - api_.loop().now();
   if (next_.limit > 1 && rest > Duration::zero()) return read_page(rest, std::move(done));
-  // The text of gRPC's fixed limit. The other limits depend on the load, so their errors pass.
-  if (next_.limit == 1 && error.message.contains("larger than max")) {
+  // The limit of gRPC is fixed. The other limits depend on the load, so their errors pass.
+  if (next_.limit == 1 && error_kind(error) == ErrorKind::MessageTooLarge) {
     return done(fail(Code::Invalid, fmt::format("the first key from {} on does not fit into a response ({}); delete "
                                                 "the key, or raise the limit of the server or proxy",
                                                 json_string(next_.key), error.message)));

@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 
+#include "client/connection/error_kind.h"
 #include "foundation/base/function.h"
 #include "foundation/base/result.h"
 #include "foundation/base/time.h"
@@ -12,10 +13,8 @@
 
 namespace witan::client {
 
-// Other limits have the same code, so only etcd's text identifies a quota.
-inline bool is_full_quota(const Error& error) {
-  return error.code == Code::Exhausted && error.message.contains("database space exceeded");
-}
+// Other limits have the same code, so only the kind identifies a quota.
+inline bool is_full_quota(const Error& error) { return error.code == Code::Exhausted && is_quota(error_kind(error)); }
 
 // A single failure is not reported, because its caller gets the error, or the next attempt succeeds.
 class Troubles {

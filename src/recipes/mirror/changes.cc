@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "client/connection/error_kind.h"
 #include "foundation/base/check.h"
 
 namespace witan::mirror {
@@ -28,10 +29,13 @@ std::optional<std::string> Prefixes::copy_of(std::string_view key) const {
 }
 
 std::optional<Limit> exceeded_limit(const Error& error) {
-  if (error.message.contains("too many operations")) return Limit::Operations;
-  // The second text comes from gRPC, for a request far above the server's own limit.
-  if (error.message.contains("request is too large") || error.message.contains("larger than max")) return Limit::Bytes;
-  return std::nullopt;
+  switch (client::error_kind(error)) {
+    case client::ErrorKind::TooManyOperations: return Limit::Operations;
+    // gRPC itself rejects a request that is far above the server's own limit.
+    case client::ErrorKind::MessageTooLarge:
+    case client::ErrorKind::RequestTooLarge: return Limit::Bytes;
+    default: return std::nullopt;
+  }
 }
 
 void Changes::add(Change change) {

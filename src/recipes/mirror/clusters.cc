@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "client/connection/error_kind.h"
 #include "client/connection/pager.h"
 #include "foundation/base/json.h"
 
@@ -24,10 +25,9 @@ client::RangeRequest range_of(const std::string& prefix) {
 }
 
 Error described(std::string_view cluster, const Error& error) {
-  constexpr std::string_view kDenials[] = {"permission denied", "authentication failed", "user name is empty",
-                                           "invalid auth token"};
-  const auto is_in_message = [&](std::string_view text) { return error.message.contains(text); };
-  const bool is_denial = !client::is_passing(error) && std::ranges::any_of(kDenials, is_in_message);
+  using enum client::ErrorKind;
+  constexpr client::ErrorKind kDenials[] = {PermissionDenied, AuthenticationFailed, NoCredentials, InvalidToken};
+  const bool is_denial = !client::is_passing(error) && std::ranges::count(kDenials, client::error_kind(error)) > 0;
   return {is_denial ? Code::Invalid : error.code, fmt::format("the {}: {}", cluster, error.message)};
 }
 

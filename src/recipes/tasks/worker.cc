@@ -1,9 +1,18 @@
+// A worker exchanges no messages with the leader. The worker writes a registration under its lease, the leader writes
+// an assignment for each attempt, and each side watches the keys of the other (docs/internals/formats/tasks.md).
+//
+// An outcome is one transaction that requires the assignment, replaces the task's record and deletes the assignment. A
+// worker that has lost its claim therefore cannot write. So a task may run more than once, but ends exactly once.
+//
+// Most events only update the state and schedule reconcile(), which derives the next steps from that state. One
+// function thus handles all orders in which watches, answers and timers can arrive.
 #include "recipes/tasks/worker.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
+#include "client/connection/error_kind.h"
 #include "client/connection/listing.h"
 #include "client/connection/range_follower.h"
 #include "foundation/base/check.h"
@@ -135,6 +144,8 @@ void Worker::on_member(const client::TableChange& change) {
   ages_.emplace(change.item.create_revision(), key);
 }
 
+// The leader assigns the tasks of an expired registration again, so all claims end. The worker registers with a new
+// lease.
 void Worker::on_lease_lost() {
   while (!by_key_.empty()) advance(by_key_.begin()->second, Attempt::Phase::Ended);
   reconcile_.schedule();
@@ -156,6 +167,7 @@ void Worker::reconcile() {
 
 // A registration that is the oldest one stays the oldest one, so its existence fences the writes of the leader.
 void Worker::check_place() {
+  // A missing key proves nothing until the watch has reached the revision of the registration.
   if (!place_ || registrations_.revision() < place_->create_revision) return;
   const std::pair own(place_->create_revision, place_->key);
   if (!ages_.contains(own)) {  // An operator has deleted or damaged the key.
@@ -193,6 +205,8 @@ bool Worker::is_published(const Member& own) const {
   return clocks_agree(own.clock->at(now), api_.loop().wall()) && now - own.clock->arrived < kOldestReading;
 }
 
+// The leader needs the capacity for its assignments, and the clock for the time of the queue. Only one write is sent
+// for each revision of the registration, because reconcile() runs again before the watch delivers that write.
 void Worker::publish() {
   const Member* own = own_member();
   if (own == nullptr || is_published(*own) || own->modified == published_over_) return;
@@ -212,6 +226,7 @@ void Worker::publish() {
 
 // ---- The end ------------------------------------------------------------------------------------
 
+// The handlers get no grace after an error, because the worker probably cannot store their outcomes.
 void Worker::stop() {
   if (stopping_) return;
   stopping_ = true;
@@ -224,6 +239,7 @@ void Worker::stop() {
   });
 }
 
+// Keeps the first error, which is the cause. Skips the sweep, because its requests would probably fail in the same way.
 void Worker::abort(const Error& error) {
   if (result_) result_ = with_quota_advice(error);
   exit_ = std::max(exit_, Exit::Swept);
@@ -285,6 +301,8 @@ void Worker::on_assignment(const client::TableChange& change) {
   }
   const ParsedKey parsed = keys_.parse(key);
   const LeaseId lease = lease_of(parsed.worker).value_or(0);
+  // The leader writes an assignment only once. An assignment for an earlier lease belongs to a registration that has
+  // ended.
   if (change.deleted || change.item.version() != 1 || !session_.holds(lease)) return;
   Result<Record> record = decode_record(change.item.value());
   if (!record) return;
@@ -296,6 +314,7 @@ void Worker::on_assignment(const client::TableChange& change) {
                                           .place = {.key = key, .lease = lease, .create_revision = token}}});
 }
 
+// The data has its own key, so that the leader does not hold the data of the backlog. One read serves many short tasks.
 void Worker::read_data() {
   if (reading_) return;
   client::TxnRequest request;
@@ -330,6 +349,7 @@ void Worker::on_data(const std::vector<RunId>& ids, const Result<client::TxnResp
     const client::RangeResponse* read = response->range(i);
     const client::KeyValue* data = read == nullptr || read->kvs.empty() ? nullptr : &read->kvs.front();
     const Claim& claim = attempt->claim;
+    // A further attempt would read the same wrong data, so the task fails at once.
     if (data == nullptr || data->value.size() != claim.record.data_size ||
         data->mod_revision > claim.place.create_revision) {
       const std::string error = fmt::format("the key {} was deleted or changed", keys_.data(claim.id));
@@ -395,6 +415,7 @@ void Worker::finish(RunId id, Outcome outcome) {
     case Outcome::Kind::Hopeless: return end_with(id, failed(record, outcome.text, now));
     case Outcome::Kind::Failed: break;
   }
+  // The task has not caused an interruption, so the attempt does not count.
   end_with(id, attempt.interrupted ? given_back(record) : attempt_failed(record, outcome.text, now, outcome.pause));
 }
 
@@ -423,8 +444,10 @@ void Worker::commit(RunId id, const std::shared_ptr<const Write>& write) {
       const auto found = attempts_.find(id);
       if (found == attempts_.end() || found->second.phase == Attempt::Phase::Ended) return;
       if (error.code == Code::Refused) return abort(error);
+      // A repetition is safe after an unknown outcome, because an applied write has deleted its own condition.
       if (error.code != Code::Invalid) return commit(id, write);
-      if (!error.message.contains("too large")) return abort(error);  // a wrong password, for example
+      // Other errors with this code, such as a wrong password, would also reject the next write.
+      if (client::error_kind(error) != client::ErrorKind::RequestTooLarge) return abort(error);
       // The servers have a lower limit for requests than kMaxData.
       const std::string text = "the result cannot be stored: " + error.message;
       end_with(id, failed(found->second.claim.record, text, api_.loop().wall()));
@@ -432,6 +455,8 @@ void Worker::commit(RunId id, const std::shared_ptr<const Write>& write) {
   });  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the destructor of Function frees the closure
 }
 
+// The phase never goes back, because the answer to a write and the watch can report the end in either order. The worker
+// cannot kill a handler. So a handler that outlasts its claim lowers the capacity, and the leader uses other workers.
 void Worker::advance(RunId id, Attempt::Phase phase) {
   const auto found = attempts_.find(id);
   if (found == attempts_.end()) return;

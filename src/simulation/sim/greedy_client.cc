@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "client/connection/error_kind.h"
 #include "client/connection/messages.h"
 #include "foundation/proto/etcd/quota.pb.h"
 #include "foundation/proto/etcd/rpc.pb.h"
@@ -83,7 +84,7 @@ class GreedyClient final : public Workload {
     etcdserverpb::TxnResponse response;
     const bool has_count = result.ok() && response.ParseFromString(result.message) && response.responses_size() == 2;
     if (has_count) most_keys_ = std::max(most_keys_, response.responses(1).response_range().count());
-    if (result.error.contains("prefix with a quota")) ++history_.full_prefixes;
+    if (client::is_prefix_quota(client::error_kind(result.error))) ++history_.full_prefixes;
     --outstanding_;
     if (outstanding_ > 0) return;
     later(milliseconds(100), seconds(6), [this] {

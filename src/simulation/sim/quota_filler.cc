@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "client/connection/error_kind.h"
 #include "client/connection/messages.h"
 #include "simulation/sim/workload.h"
 
@@ -46,7 +47,7 @@ class QuotaFiller final : public Workload {
         .value = std::string(context_.plan.settings.memory_quota / kFillerKeysPerQuota, 'x')};
     channel_.call("/etcdserverpb.KV/Put", client::encode(request), kFillerTimeout, [this](const RpcResult& result) {
       if (now() >= end_of_faults_) return delete_keys();
-      if (result.error.contains("database space exceeded")) return keep_keys();
+      if (client::is_quota(client::error_kind(result.error))) return keep_keys();
       if (!result.ok()) channel_.reconnect();
       later(milliseconds(10), milliseconds(100), [this] { add_key(); });
     });

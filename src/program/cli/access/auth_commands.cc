@@ -6,6 +6,7 @@
 #include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
+#include "client/connection/error_kind.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/access/auth_actions.h"
 #include "program/cli/access/password_input.h"
@@ -16,31 +17,35 @@
 namespace witan::cli {
 namespace {
 
+using client::ErrorKind;
+
 struct AuthAdvice {
-  std::string_view error;  // the end of etcd's text
+  ErrorKind kind;
   std::string_view advice;
   int exit_code = kError;
 };
 
 constexpr AuthAdvice kAuthAdvice[] = {
-    {"root user does not exist", "Add the user first: witan auth user add root"},
-    {"root user does not have root role", "Grant the role first: witan auth user grant root root"},
-    {"user name not found", "`witan auth user list` shows the users.", kMissing},
-    {"role name not found", "`witan auth role list` shows the roles, and `witan auth role grant` adds one.", kMissing},
-    {"user name already exists", "`witan auth user passwd` changes the password of a user."},
-    {"role name already exists", "`witan auth role show` shows the rights of a role."},
-    {"role is not granted to the user", "`witan auth user show` shows the roles of a user."},
-    {"permission is not granted to the role", "Name the keys as they were granted; `witan auth role show` lists them."},
-    {"invalid auth management", "While access control is on, the user root must exist and have the role root."},
-    {"authentication is not enabled", "`witan auth enable` switches access control on."},
-    {"for service witan.Access", "The member is older than this command; upgrade all members."},
-    {"permission denied", "Only users with the role root manage users and roles."},
+    {ErrorKind::RootUserMissing, "Add the user first: witan auth user add root"},
+    {ErrorKind::RootRoleMissing, "Grant the role first: witan auth user grant root root"},
+    {ErrorKind::UserNotFound, "`witan auth user list` shows the users.", kMissing},
+    {ErrorKind::RoleNotFound, "`witan auth role list` shows the roles, and `witan auth role grant` adds one.",
+     kMissing},
+    {ErrorKind::UserExists, "`witan auth user passwd` changes the password of a user."},
+    {ErrorKind::RoleExists, "`witan auth role show` shows the rights of a role."},
+    {ErrorKind::RoleNotGranted, "`witan auth user show` shows the roles of a user."},
+    {ErrorKind::PermissionNotGranted, "Name the keys as they were granted; `witan auth role show` lists them."},
+    {ErrorKind::InvalidAuthManagement, "While access control is on, the user root must exist and have the role root."},
+    {ErrorKind::AuthNotEnabled, "`witan auth enable` switches access control on."},
+    {ErrorKind::UnknownAccessMethod, "The member is older than this command; upgrade all members."},
+    {ErrorKind::PermissionDenied, "Only users with the role root manage users and roles."},
 };
 
 int fail_auth(const ClientCommand& command, const Error& error) {
   fail_with(command, "complete the command", error);
+  const ErrorKind kind = client::error_kind(error);
   for (const AuthAdvice& known : kAuthAdvice) {
-    if (!error.message.ends_with(known.error)) continue;
+    if (known.kind != kind) continue;
     std::fputs(fmt::format("{}\n", known.advice).c_str(), stderr);
     return known.exit_code;
   }

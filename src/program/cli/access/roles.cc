@@ -1,6 +1,7 @@
 // `witan auth role`.
 #include <fmt/format.h>
 
+#include "client/connection/error_kind.h"
 #include "client/connection/messages.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/access/auth_actions.h"
@@ -81,9 +82,9 @@ Result<AuthReport> auth_grant_right(const AuthCalls& calls, const Arguments& arg
   const KeyGrant right = TRY(read_key_grant(arguments));
   const Result<> granted = calls.grant(role, right);
   if (granted) return auth_change_report("role", role, "right granted");
-  if (!granted.error().message.ends_with("role name not found")) return granted.error();
+  if (client::error_kind(granted.error()) != client::ErrorKind::RoleNotFound) return granted.error();
   const auto added = calls.add_role(role);
-  if (!added && !added.error().message.ends_with("role name already exists")) return added.error();
+  if (!added && client::error_kind(added.error()) != client::ErrorKind::RoleExists) return added.error();
   TRY(calls.grant(role, right));
   return auth_change_report("role", role, "added, and right granted");
 }

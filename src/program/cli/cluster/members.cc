@@ -10,6 +10,7 @@
 #include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
+#include "client/connection/error_kind.h"
 #include "foundation/base/printable.h"
 #include "foundation/proto/etcd/rpc.pb.h"
 #include "foundation/wire/json.h"
@@ -25,6 +26,7 @@ namespace {
 
 namespace pb = etcdserverpb;
 using Members = google::protobuf::RepeatedPtrField<pb::Member>;
+using client::ErrorKind;
 using CallEffect = client::Api::Effect;
 
 template <class Response>
@@ -186,15 +188,19 @@ Result<std::string> update_member(const Client& client, const Arguments& argumen
   return change_report(member, "has the new peer URLs", json);
 }
 
-// The ends of the server's texts, which are those of etcd, and the next steps.
-constexpr std::pair<std::string_view, std::string_view> kMemberAdvice[] = {
-    {"URLs are invalid", "write HOST:PORT; https:// needs members with certificates"},
-    {"URLs already exists", "another member has that address: see `witan member list`"},
-    {"in sync with leader", "start the learner, and repeat the command when `witan status` shows no lag"},
-    {"only promote a learner member", "the member has a vote already"},
-    {"too many learner members in cluster", "promote or remove the other learner first"},
-    {"not enough started members", "start the members that were added, or add the new one with --learner"},
-    {"unhealthy cluster", "the change could cost the quorum: `witan status` shows which members are down"},
+struct MemberAdvice {
+  ErrorKind kind;
+  std::string_view next_step;
+};
+
+constexpr MemberAdvice kMemberAdvice[] = {
+    {ErrorKind::BadMemberUrls, "write HOST:PORT; https:// needs members with certificates"},
+    {ErrorKind::PeerUrlExists, "another member has that address: see `witan member list`"},
+    {ErrorKind::LearnerNotReady, "start the learner, and repeat the command when `witan status` shows no lag"},
+    {ErrorKind::MemberNotLearner, "the member has a vote already"},
+    {ErrorKind::TooManyLearners, "promote or remove the other learner first"},
+    {ErrorKind::NotEnoughStarted, "start the members that were added, or add the new one with --learner"},
+    {ErrorKind::Unhealthy, "the change could cost the quorum: `witan status` shows which members are down"},
 };
 
 template <auto kAction>
@@ -202,10 +208,9 @@ int run_member_action(const Client& client, const ClientCommand& command, const 
   const Result<std::string> report = kAction(client, arguments, command.json);
   if (report) return print_now(*report);
   const Error& error = report.error();
-  const auto* const known =
-      std::ranges::find_if(kMemberAdvice, [&](const auto& row) { return error.message.ends_with(row.first); });
+  const auto* const known = std::ranges::find(kMemberAdvice, client::error_kind(error), &MemberAdvice::kind);
   if (known != std::end(kMemberAdvice)) {
-    print_error(fmt::format("witan: {}; {}", error.message, known->second));
+    print_error(fmt::format("witan: {}; {}", error.message, known->next_step));
   } else if (arguments.texts.empty()) {
     fail_reading(command, "list the members", error);
   } else if (error.code == Code::Unknown) {
@@ -229,6 +234,8 @@ constexpr std::string_view kMemberHelp = R"(Examples:
       exits with 0 if the other voters are a quorum that stores writes, and with 3 if they are not
   witan member remove n3
       removes a member, which then ends
+
+The cluster learns the name of a member at its first start. Until then, use the id that `witan member add` prints.
 )";
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <cstdlib>
 #include <ctime>
+#include "client/connection/error_kind.h"
 #include "program/settings/values.h"
 
 namespace witan::cli {
@@ -64,7 +65,7 @@ Result<undo::Moment> parse_moment(std::string_view flag, const std::string& text
 }
 
 Error explain_missing_service(Error error) {
-  if (error.message.starts_with("unknown service"))
+  if (client::error_kind(error) == client::ErrorKind::UnknownService)
     error.message = "the server is etcd or an earlier release of Witan, and lacks this function";
   return error;
 }

@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "client/connection/error_kind.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
@@ -68,7 +69,7 @@ Result<LossFlags> read_loss_flags(const Arguments& arguments) {
 // Names the flag for a refusal that the library's `force` overrides.
 Result<> with_force_advice(Result<> result, bool force) {
   if (result || force || result.error().code != Code::Refused) return result;
-  if (!result.error().message.ends_with("permission denied"))
+  if (client::error_kind(result.error()) != client::ErrorKind::PermissionDenied)
     result.error().message += "; --force overrides this check";
   return result;
 }

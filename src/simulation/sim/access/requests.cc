@@ -3,6 +3,7 @@
 #include <optional>
 #include <utility>
 
+#include "client/connection/error_kind.h"
 #include "foundation/base/check.h"
 #include "foundation/proto/etcd/rpc.pb.h"
 #include "simulation/sim/world.h"
@@ -35,9 +36,13 @@ Request revoke(const std::string& role, Keys keys) {
 
 std::string send_all(World& world, Channel& channel, const std::vector<Request>& requests) {
   std::optional<RpcResult> result;
+  const auto is_applied = [](const RpcResult& answer) {
+    const client::ErrorKind kind = client::error_kind(answer.error);
+    return answer.ok() || kind == client::ErrorKind::UserExists || kind == client::ErrorKind::RoleExists;
+  };
   for (const Request& request : requests) {
     // The feature level may rise only after the first tries. A repeated addition finds its own result.
-    for (int tries = 0; tries == 0 || !(result->ok() || result->error.contains("already exists")); ++tries) {
+    for (int tries = 0; tries == 0 || !is_applied(*result); ++tries) {
       CHECK(tries < 100, "seed {}: {} fails without faults: {}", world.plan().seed, request.method, result->error);
       if (tries > 0) world.run_for(milliseconds(200));
       result.reset();

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <vector>
 
+#include "client/connection/error_kind.h"
 #include "core/serving/access/login_tokens.h"
 #include "simulation/sim/access/requests.h"
 #include "simulation/sim/world.h"
@@ -29,7 +30,8 @@ class AccessEnabler final : public Workload {
       const auth_requests::Request request = auth_requests::of_names("AuthEnable");
       channel_.call(request.path(), request.message, seconds(3), [this](const RpcResult& result) {
         // A denial shows that an earlier attempt has succeeded, because this client has no credentials.
-        done_ = result.ok() || result.error.contains("user name is empty") || result.error.contains("denied");
+        const client::ErrorKind kind = client::error_kind(result.error);
+        done_ = result.ok() || kind == client::ErrorKind::NoCredentials || kind == client::ErrorKind::PermissionDenied;
         if (done_) return;
         channel_.reconnect();
         enable_after(milliseconds(300));
