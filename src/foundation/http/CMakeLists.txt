@@ -1,8 +1,8 @@
 witan_module(
   NAME foundation/http
-  SOURCES browser_guard.cc consul_client.cc exchange.cc
-  HEADERS blocking_exchange.h browser_guard.h consul_client.h exchange.h
-  TESTS browser_guard_test.cc exchange_test.cc
+  SOURCES browser_guard.cc consul_client.cc consul_error.cc exchange.cc
+  HEADERS blocking_exchange.h browser_guard.h consul_client.h consul_error.h exchange.h
+  TESTS browser_guard_test.cc consul_error_test.cc exchange_test.cc
   DEPS foundation/wire foundation/os
   TEST_DEPS foundation/env/testing
   LIBS absl::strings)

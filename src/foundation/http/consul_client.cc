@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "foundation/http/blocking_exchange.h"
+#include "foundation/http/consul_error.h"
 #include "foundation/os/name_service.h"
 #include "foundation/os/network.h"
 #include "foundation/wire/json.h"
@@ -81,8 +82,7 @@ Result<ConsulAnswer> ConsulClient::call(std::string_view method, ConsulUrl url, 
     return answer;
   }
   absl::StripAsciiWhitespace(&answer.body);
-  return fail(answer.status == 404 ? Code::NotFound : Code::Refused,
-              fmt::format("Unexpected response code: {} ({})", answer.status, answer.body));
+  return consul_error(answer.status, answer.body);
 }
 
 Result<KvPairs> ConsulClient::read(const ConsulUrl& url) const {

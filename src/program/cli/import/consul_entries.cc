@@ -8,6 +8,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include "foundation/http/consul_error.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/import/consul_copy.h"
 
@@ -57,7 +58,7 @@ Result<CopiedEntries> read_entries(const ConsulClient& client, EntryKeys keys) {
     entries.merge(TRY(read_entries(client, keys.subspan(keys.size() / 2))));
     return entries;
   }
-  if (!answer && answer.error().message.contains("doesn't exist")) return entries;
+  if (!answer && http::consul_error_kind(answer.error()) == http::ConsulErrorKind::KeyNotFound) return entries;
   if (!answer) return answer.error();
   const wire::JsonDocument document(answer->body);
   for (const wire::Json result : document.root()["Results"].items()) {

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 #include "core/auth/tables.h"
+#include "foundation/http/consul_error.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/import/consul_copy.h"
 
@@ -60,7 +61,8 @@ Result<> for_each_whole(const ConsulClient& client, const RecordPaths& paths, Re
     if (listed[paths.id_field].is_blank()) return visit(listed);  // a legacy token gets its accessor later
     const Result<std::string> whole = get_from(client, ConsulUrl(paths.item + listed[paths.id_field].text()));
     if (whole) return visit(wire::JsonDocument(*whole).root());
-    const bool has_ended = whole.error().code == Code::NotFound || whole.error().message.contains("ACL not found");
+    const bool has_ended = whole.error().code == Code::NotFound ||
+                           http::consul_error_kind(whole.error()) == http::ConsulErrorKind::AclNotFound;
     return has_ended ? Result<>() : whole.error();
   });
 }
@@ -145,9 +147,12 @@ Result<ConsulRecords> read_queries(const ConsulClient& client) {
 
 // Consul refuses the routes of a mesh that is off, and the kinds of later releases.
 Result<> unless_absent(Result<> read) {
-  const auto has = [&](std::string_view text) { return read.error().message.contains(text); };
-  if (!read && (has("Connect must be enabled") || has("config entry kind") || has("response code: 400"))) return {};
-  return read;
+  if (read || http::consul_status(read.error()) == 400) return {};
+  switch (http::consul_error_kind(read.error())) {
+    case http::ConsulErrorKind::MeshDisabled:
+    case http::ConsulErrorKind::UnknownEntryKind: return {};
+    default: return read;
+  }
 }
 
 // An intention with permissions for HTTP denies, because a more general intention might otherwise allow everything.

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <string>
+#include "foundation/http/consul_error.h"
 #include "program/cli/import/consul_copy.h"
 #include "program/cli/import/consul_kinds.h"
 
@@ -82,7 +83,7 @@ Result<wire::Texts> write_records(ConsulCopy& copy, const ConsulKind& kind, cons
     const Result<ConsulAnswer> done = write(id);
     if (!done && done.error().code == Code::Unknown) return done.error();
     (done ? written : refused).push_back(id);
-    const bool is_outdated = !done && done.error().message.contains("response code: 400") && stored.by_id.contains(id);
+    const bool is_outdated = !done && http::consul_status(done.error()) == 400 && stored.by_id.contains(id);
     if (!is_outdated || !copy.command.prunes || !kind.is_acl || id == copy.target.token) continue;
     const bool is_erased = TRY(erase_record(copy, stored.by_id.at(id)));
     if (is_erased) stored.by_id.erase(id);

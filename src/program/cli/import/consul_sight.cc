@@ -11,6 +11,7 @@
 
 #include "api/consul/acl/rules.h"
 #include "core/auth/tables.h"
+#include "foundation/http/consul_error.h"
 #include "foundation/wire/json.h"
 
 namespace witan::cli {
@@ -55,13 +56,13 @@ Result<bool> prove_full_sight(const ConsulClient& client, std::string_view flag)
                                            client.servers.front().text(), flag, why));
   };
   const Result<std::string> own = get_from(client, ConsulUrl("acl/token/self"));
-  if (!own && own.error().message.contains("ACL support disabled")) {
+  if (!own && http::consul_error_kind(own.error()) == http::ConsulErrorKind::AclsDisabled) {
     TRY(check_servers_without_acls(client));
     return false;
   }
   const Result<std::set<std::string>> ids =
       own ? policies_of_token(client, wire::JsonDocument(*own).root()) : own.error();
-  if (!ids && !ids.error().message.contains("response code: 403")) return ids.error();
+  if (!ids && http::consul_status(ids.error()) != 403) return ids.error();
   if (!ids) return refuse(": " + ids.error().message);
   if (!ids->contains(std::string(auth::kManagementPolicy))) return refuse("");
 

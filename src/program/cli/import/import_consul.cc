@@ -6,6 +6,7 @@
 #include <vector>
 #include "core/auth/tables.h"
 #include "foundation/base/printable.h"
+#include "foundation/http/consul_error.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/consul_actions.h"
@@ -141,7 +142,7 @@ Result<ConsulAnswer> send_to(const ConsulClient& client, std::string_view method
 }
 
 Result<> ConsulCopy::excuse(std::string_view record, const Error& error) {
-  if (error.code == Code::Unknown || error.message.contains("No cluster leader")) return error;
+  if (error.code == Code::Unknown || http::consul_error_kind(error) == http::ConsulErrorKind::NoLeader) return error;
   not_carried.push_back(fmt::format("{}: {}", record, error.message));
   return {};
 }

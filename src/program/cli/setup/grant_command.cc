@@ -13,6 +13,7 @@
 
 #include "client/connection/messages.h"
 #include "foundation/base/json.h"
+#include "foundation/http/consul_error.h"
 #include "foundation/os/files/replace_file.h"
 #include "foundation/os/machine.h"
 #include "foundation/wire/json_object.h"
@@ -93,7 +94,9 @@ Result<GrantedRights> rights_of_flags(const Arguments& arguments) {
 Result<std::string> policy_named(const ConsulClient& consul, const std::string& name) {
   const Result<ConsulAnswer> found = consul.call("GET", ConsulUrl("acl/policy/name/" + name));
   if (found) return found->body;
-  if (found.error().code == Code::NotFound || found.error().message.contains("not found")) return "{}";
+  if (found.error().code == Code::NotFound ||
+      http::consul_error_kind(found.error()) == http::ConsulErrorKind::AclNotFound)
+    return "{}";
   return found.error();
 }
 
