@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "foundation/wire/json_object.h"
 #include "program/cli/client_command.h"
 #include "program/cli/subcommand.h"
 #include "witan/tasks.h"
@@ -17,6 +18,7 @@ int schedule_tasks(const Client& client, const ClientCommand& command, const Arg
 int limit_tasks(const Client& client, const ClientCommand& command, const Arguments& arguments);
 int purge_tasks(const Client& client, const ClientCommand& command, const Arguments& arguments);
 int list_tasks(const Client& client, const ClientCommand& command, const Arguments& arguments);
+int show_task(const Client& client, const ClientCommand& command, const Arguments& arguments);
 int wait_for_tasks(const Client& client, const ClientCommand& command, const Arguments& arguments);
 int work_on_tasks(const Client& client, const ClientCommand& command, const Arguments& arguments);
 
@@ -34,6 +36,8 @@ inline bool is_unfinished(const TaskInfo& task) {
 }
 // The task that DATA and the flags describe. Reads standard input for "-". Errors: Invalid.
 Result<TaskSpec> task_of(const Arguments& arguments);
+// The fields that `list`, `show` and `wait` print. The object is still open.
+wire::JsonObject task_json(const TaskInfo& task);
 std::string submitted_line(const ClientCommand& command, const SubmittedTask& task);
 // Prints the name of what has changed, with --json only.
 int print_task_change(const ClientCommand& command, std::string_view field, std::string_view name);

@@ -48,6 +48,13 @@ constexpr std::string_view kTaskListHelp = R"(Examples:
       prints a line for each task, oldest first: id, state, attempts, worker and last error, with tabs between them
   witan task list /tasks/mail --workers
       prints a line for each worker, the leader first: name, running tasks, capacity and tags
+For an unknown queue, a note goes to standard error and the exit code is 0.
+)";
+
+constexpr std::string_view kTaskShowHelp = R"(Examples:
+  witan task show /tasks/mail order-17
+      prints a line for each field that is set: state, attempts, worker, times, last error, data and result
+Values have escapes as in C; --json has the exact bytes. The exit code is 0 in every state, and 4 for an unknown task.
 )";
 
 constexpr std::string_view kTaskCancelHelp = R"(Examples:
@@ -169,6 +176,14 @@ Subcommand task_schedule_command() {
           .run = schedule_tasks};
 }
 
+Subcommand task_show_command() {
+  return {.name = "show",
+          .summary = "Print one task with its data and its result.",
+          .help = kTaskShowHelp,
+          .parameters = {kTaskQueue, {"ID", TaskKind::Name, "the task", {}, true}},
+          .run = show_task};
+}
+
 Subcommand task_limit_command() {
   return {.name = "limit",
           .summary = "Set, remove or print the limit of a queue's unfinished tasks.",
@@ -220,11 +235,11 @@ CommandFamily task_commands() {
                                   {"ID", TaskKind::Name, "the task"},
                                   {"--failed", TaskKind::Switch, "all tasks that have failed"}},
                    .run = retry_tasks};
-  return {
-      .name = "task",
-      .summary = "Submit tasks, and run them on a group of workers.",
-      .subcommands = {task_submit_command(), task_work_command(), std::move(wait), std::move(list), std::move(cancel),
-                      std::move(retry), task_schedule_command(), task_limit_command(), task_purge_command()}};
+  return {.name = "task",
+          .summary = "Submit tasks, and run them on a group of workers.",
+          .subcommands = {task_submit_command(), task_work_command(), std::move(wait), std::move(list),
+                          task_show_command(), std::move(cancel), std::move(retry), task_schedule_command(),
+                          task_limit_command(), task_purge_command()}};
 }
 
 }  // namespace witan::cli

@@ -25,16 +25,6 @@
 namespace witan::cli {
 namespace {
 
-wire::JsonObject task_json(const TaskInfo& task) {
-  const WallTime not_before{task.not_before.time_since_epoch() / milliseconds(1)};
-  wire::JsonObject out;
-  out.field("id", task.id).field("state", task_state_name(task.state)).field("priority", task.priority);
-  out.optional("tags", task.tags).optional("after", task.after).field("generation", task.generation);
-  out.field("attempts", task.attempts).field("max_attempts", task.max_attempts);
-  if (task.state == TaskState::Waiting && not_before.ms != 0) out.field("not_before", wire::time_text(not_before));
-  return out.optional("worker", task.worker).optional("error", task.error);
-}
-
 std::string task_line(const TaskInfo& task, bool json) {
   if (json) return task_json(task).line();
   return fmt::format("{}\t{}\t{}/{}\t{}\t{}\n", one_line_of(task.id), task_state_name(task.state), task.attempts,
@@ -135,6 +125,16 @@ int wait_for_all_tasks(const TaskQueue& queue, const ClientCommand& command, Dur
 }
 
 }  // namespace
+
+wire::JsonObject task_json(const TaskInfo& task) {
+  const WallTime not_before{task.not_before.time_since_epoch() / milliseconds(1)};
+  wire::JsonObject out;
+  out.field("id", task.id).field("state", task_state_name(task.state)).field("priority", task.priority);
+  out.optional("tags", task.tags).optional("after", task.after).field("generation", task.generation);
+  out.field("attempts", task.attempts).field("max_attempts", task.max_attempts);
+  if (task.state == TaskState::Waiting && not_before.ms != 0) out.field("not_before", wire::time_text(not_before));
+  return out.optional("worker", task.worker).optional("error", task.error);
+}
 
 Result<> check_queue_exists(const TaskQueue& queue, const Result<TaskListing>& listing) {
   if (!listing) return listing.error();
