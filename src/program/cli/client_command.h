@@ -8,6 +8,7 @@
 
 #include "foundation/base/time.h"
 #include "foundation/os/files/contexts.h"
+#include "program/cli/recovery/backup_flags.h"
 #include "program/cli/subcommand.h"
 #include "witan/client.h"
 
@@ -46,9 +47,11 @@ Result<Connection> connection_of(const os::Context& context);
 
 struct Get {
   std::string key;
-  bool prefix = false;              // all keys that start with `key`
-  bool keys_only = false;           // print no values
-  std::optional<std::string> at{};  // a text for parse_moment()
+  bool prefix = false;                // all keys that start with `key`
+  bool keys_only = false;             // print no values
+  std::optional<std::string> at{};    // a text for parse_moment()
+  std::optional<int64_t> limit{};     // the most keys to read
+  std::optional<BackupFlags> from{};  // none: the cluster
 };
 
 struct Put {

@@ -1,6 +1,7 @@
 // `witan get`, `put`, `delete` and `watch`.
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <memory>
 #include <string>
@@ -17,7 +18,9 @@
 #include "program/cli/actions.h"
 #include "program/cli/ending.h"
 #include "program/cli/key_text.h"
+#include "program/cli/recovery/backup_queries.h"
 #include "program/cli/recovery/moment.h"
+#include "program/cli/terminal.h"
 
 namespace witan::cli {
 namespace {
@@ -59,25 +62,31 @@ Result<Revision> revision_of_moment(const Client& client, const undo::Moment& mo
   return TRY(locate_in_cluster(client, moment)).revision.value;
 }
 
-// Reads a page at a time.
-Result<std::vector<Entry>> read_at(const Client& client, const Get& options, const undo::Moment& moment) {
+// Reads a page at a time. Without a moment, all pages have the revision of the first page.
+Result<FoundKeys> read_at(const Client& client, const Get& options, const undo::Moment& moment) {
   client::RangeRequest request{.key = options.key.empty() ? std::string(1, '\0') : options.key};
   if (options.prefix) request.range_end = client::prefix_end(options.key);
-  request.revision = TRY(revision_of_moment(client, moment));
+  if (options.at) request.revision = TRY(revision_of_moment(client, moment));
   library::Engine& engine = *library::Access::engine(client);
   client::PageSize size;
   std::vector<Entry> entries;
   for (;;) {
-    request.limit = size.keys();
+    request.limit = std::min(size.keys(), options.limit.value_or(INT64_MAX) - std::ssize(entries));
     auto read = engine.wait<client::RangeResponse>(
         [&](client::Api& api, auto done) { api.range(request, engine.timeout(), std::move(done)); });
+    if (!read && read.error().code == Code::Exhausted && request.limit > 1) {
+      size.on_error(read.error());
+      continue;
+    }
     client::RangeResponse page = TRY(std::move(read));
+    if (request.revision == 0) request.revision = page.header.revision;
     size_t bytes = 0;
     for (client::KeyValue& kv : page.kvs) {
       bytes += kv.key.size() + kv.value.size();
       entries.push_back({std::move(kv.key), std::move(kv.value), kv.create_revision, kv.mod_revision, kv.version});
     }
-    if (!page.more || page.kvs.empty()) return entries;
+    if (!page.more || page.kvs.empty() || options.limit == std::ssize(entries))
+      return FoundKeys{std::move(entries), page.more};
     size.on_page(std::ssize(page.kvs), bytes);
     request.key = entries.back().key + '\0';
   }
@@ -91,19 +100,29 @@ Result<std::vector<Entry>> read_now(const Client& client, const Get& options) {
   return std::vector<Entry>{std::move(*entry)};
 }
 
+Result<FoundKeys> find_keys(const Client& client, const Get& options, const undo::Moment& moment) {
+  if (options.from) return read_keys_of_backup(*options.from, options, moment);
+  if (options.at || options.limit) return read_at(client, options, moment);
+  return FoundKeys{TRY(read_now(client, options))};
+}
+
 }  // namespace
 
 int act(const Client& client, const ClientCommand& command, const Get& options) {
   const std::string task = "read " + one_line_of(options.key);
   const Result<undo::Moment> moment = options.at ? parse_moment("--at", *options.at) : undo::Moment();
   if (!moment) return fail_usage(moment.error().message);
-  const Result<std::vector<Entry>> entries = options.at ? read_at(client, options, *moment) : read_now(client, options);
-  if (!entries) return fail_reading(command, task, entries.error());
-  if (!options.prefix && entries->empty()) return fail_missing(options.key);
-  if (!options.prefix && !command.json && !options.keys_only) return print_now(raw_value(entries->front().value));
+  const Result<FoundKeys> found = find_keys(client, options, *moment);
+  if (!found)
+    return options.from ? fail_without_advice(task, found.error()) : fail_reading(command, task, found.error());
+  const std::vector<Entry>& entries = found->entries;
+  if (!options.prefix && entries.empty()) return fail_missing(options.key);
+  if (!options.prefix && !command.json && !options.keys_only) return print_now(raw_value(entries.front().value));
   std::string lines;
-  for (const Entry& entry : *entries) lines += line_of(entry, command, options.keys_only);
-  return print_now(lines);
+  for (const Entry& entry : entries) lines += line_of(entry, command, options.keys_only);
+  const int printed = print_now(lines);
+  if (found->more) print_error(fmt::format("witan: more keys exist; --limit {} has left them out", entries.size()));
+  return printed;
 }
 
 int act(const Client& client, const ClientCommand& command, const Put& options) {

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
+#include "program/cli/recovery/archive_reading.h"
 #include "program/main/subcommands.h"
 #include "program/settings/values.h"
 
@@ -18,12 +19,16 @@ constexpr std::string_view kExitCodesHelp = R"(Exit codes:
   3    status: the cluster serves its clients, but has a problem; services --problems: a key is unreadable;
        config: a follower does not use the active version, or a key is unreadable;
        mirror --verify: the copy differs from its source; archive --verify: a file is damaged or missing;
-       undo: a key could not be put back; member can-stop: the member must keep running
-  4    get, delete, task, config: the key, task or version does not exist; services: the service has no instance;
+       undo: a key could not be put back; member can-stop: the member must keep running;
+       import consul: a record was not copied; placement holders: there are too few holders
+  4    get, delete: the key does not exist; task: the task, dependency, schedule or queue does not exist
+       (but task list returns 0); config: the configuration or version does not exist;
+       status: only a part of the cluster could be seen; services: the service has no instance;
        placement: the placement or the participant does not exist; auth: the user or role does not exist;
        member: the member does not exist; quota: the prefix has no quota
   124  lock, elect, group join, task wait, placement show, placement drain: the time of --wait has passed
-  125  lock, elect: the lock or the leadership was lost, and the program was stopped
+  125  lock, elect: the lock or the leadership was lost, and the program was stopped;
+       placement holders, admit, remove-holder: the token is not the primary's
   126  lock, elect, register, task work, group join, placement join: the program cannot be executed
   127  lock, elect, register, task work, group join, placement join: the program does not exist
 Otherwise, lock, elect and register return the exit code of the program, and 128 + N if signal N ended the program.
@@ -39,7 +44,10 @@ constexpr std::string_view kGetHelp = R"(Examples:
       prints a line for each key that starts with /app/: the key, a tab and the value, with escapes as in C
   witan get --prefix /app/ --json
       prints an object for each key: {"key":"/app/color","value":"red","create_revision":2,"mod_revision":2,"version":1}
+  witan get --prefix /app/ --limit 100
+      reads only the first 100 keys; a line on standard error says if there are more
 
+With --from, the keys come from a backup or an archive, and no cluster is needed. --at then selects a moment in it.
 In JSON, bytes that are not UTF-8 are in base64, and the name of the field ends in _base64: "value_base64":"/w==".
 )";
 
@@ -154,9 +162,16 @@ CLI::App* ClientCommands::add_holder(CLI::App& app, std::string name, std::strin
 std::vector<const CLI::App*> ClientCommands::declare(CLI::App& app) {
   CLI::App* get = add(app, "get", "Print the value of a key.", kGetHelp);
   get->add_option("KEY", key_, "the key")->required();
-  get->add_flag("--prefix", prefix_, "print all keys that start with KEY");
+  CLI::Option* prefix = get->add_flag("--prefix", prefix_, "print all keys that start with KEY");
   get->add_flag("--keys", keys_only_, "print no values");
-  get->add_option("--at", at_, "read the keys of this moment of the history")->type_name("REVISION|TIME|AGE");
+  get->add_option("--at,--to", at_, "read the keys of this moment of the history")->type_name("REVISION|TIME|AGE");
+  get->add_option("--limit", limit_, "read only the first N keys")
+      ->type_name("N")
+      ->check(CLI::Range(1, INT32_MAX).description(""))
+      ->needs(prefix);
+  CLI::Option* from = get->add_option("--from", backup_.path, std::string(cli::kFromFlagHelp))->type_name("BACKUP");
+  get->add_option("--key-file", backup_.key_file, std::string(cli::kKeyFileHelp))->type_name("FILE")->needs(from);
+  get->add_option("--history", backup_.history, std::string(cli::kHistoryFlagHelp))->type_name("ID")->needs(from);
 
   CLI::App* put = add(app, "put", "Store a value.", kPutHelp);
   put->add_option("KEY", key_, "the key")->required();
@@ -266,10 +281,14 @@ Result<cli::ClientCommand> ClientCommands::read(const CLI::App& command,
   const bool may_be_empty = prefix_ && name != "delete";
   if (key_.empty() && !may_be_empty) return fail(Code::Invalid, "the first argument must not be empty");
   if (name == "get") {
+    const bool has_backup = command.count("--from") > 0;
+    if (has_backup && backup_.path.empty()) return fail(Code::Invalid, "--from must not be empty");
     out.action = cli::Get{.key = key_,
                           .prefix = prefix_,
                           .keys_only = keys_only_,
-                          .at = command.count("--at") > 0 ? std::optional(at_) : std::nullopt};
+                          .at = command.count("--at") > 0 ? std::optional(at_) : std::nullopt,
+                          .limit = command.count("--limit") > 0 ? std::optional(limit_) : std::nullopt,
+                          .from = has_backup ? std::optional(backup_) : std::nullopt};
   } else if (name == "put") {
     const bool given = command.count("VALUE") > 0 && value_ != "-";
     out.action = cli::Put{.key = key_, .value = given ? std::optional(value_) : std::nullopt};

@@ -50,6 +50,8 @@ class ClientCommands {
   bool prefix_ = false;
   bool keys_only_ = false;
   std::string at_;
+  int64_t limit_ = 0;
+  cli::BackupFlags backup_;
   int64_t from_ = 0;
   std::string ttl_ = "10s";
   std::string wait_;

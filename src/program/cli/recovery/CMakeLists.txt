@@ -1,4 +1,5 @@
 witan_part(SOURCES archive_command.cc archive_reading.cc history_command.cc moment.cc undo_command.cc backup_place.cc
-           HEADERS archive_reading.h moment.h backup_place.h
+                   backup_queries.cc backup_source.cc
+           HEADERS archive_reading.h moment.h backup_place.h backup_flags.h backup_queries.h backup_source.h
            DEPS services/undo program/archive program/buckets
            LIBS absl::time)

@@ -4,10 +4,13 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 #include "foundation/wire/json.h"
 #include "program/archive/catalog.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
+#include "program/cli/recovery/archive_reading.h"
+#include "program/cli/recovery/backup_queries.h"
 #include "program/cli/recovery/moment.h"
 #include "program/cli/terminal.h"
 
@@ -30,21 +33,21 @@ std::string history_line(const undo::Change& change, bool json) {
   return out.optional("truncated", is_cut).optional("leased", change.leased).close('}').take() + '\n';
 }
 
-int run_history(const Client& client, const ClientCommand& command, const Arguments& arguments) {
-  constexpr std::string_view kTask = "read the history";
-  const Result<undo::Moment> since =
-      arguments.has("--since") ? parse_moment("--since", arguments.text("--since")) : undo::Moment();
-  if (!since) return fail_usage(since.error().message);
-  const Result<undo::Location> start = locate_in_cluster(client, *since);
-  if (!start) return fail_reading(command, kTask, start.error());
-  if (!arguments.has("--since") && start->revision.value > 1) {
+constexpr std::string_view kHistoryTask = "read the history";
+
+int print_history_of_cluster(const Client& client, const ClientCommand& command, const HistoryQuery& query) {
+  const Result<undo::Location> start = locate_in_cluster(client, query.since);
+  if (!start) return fail_reading(command, kHistoryTask, start.error());
+  const Result<undo::Location> end = query.to.is_empty() ? start : locate_in_cluster(client, query.to);
+  if (!end) return fail_reading(command, kHistoryTask, end.error());
+  if (query.since.is_empty() && start->revision.value > 1) {
     print_error(fmt::format("witan: the changes up to revision {} are compacted", start->revision));
   }
   std::optional<undo::ChangesRequest> request(
-      {.prefix = arguments.text("PREFIX"), .after = start->revision, .last = start->current});
+      {.prefix = query.prefix, .after = start->revision, .last = query.to.is_empty() ? end->current : end->revision});
   while (request) {
     auto page = call_history<undo::ChangesPage>(client, "Changes", *request);
-    if (!page) return fail_reading(command, kTask, page.error());
+    if (!page) return fail_reading(command, kHistoryTask, page.error());
     std::string lines;
     for (const undo::Change& change : page->changes) lines += history_line(change, command.json);
     if (const int code = print_now(lines); code != kDone) return code;
@@ -53,11 +56,41 @@ int run_history(const Client& client, const ClientCommand& command, const Argume
   return kDone;
 }
 
+int print_history_of_backup(const BackupFlags& flags, const HistoryQuery& query, bool json) {
+  const Result<FoundChanges> found = read_changes_of_backup(flags, query);
+  if (!found) return fail_without_advice(kHistoryTask, found.error());
+  if (query.since.is_empty() && found->after.value > 1) {
+    print_error(
+        fmt::format("witan: the backup lacks the changes of revision {}, so the list begins after it", found->after));
+  }
+  for (const undo::Change& change : found->changes) print_output(history_line(change, json));
+  return print_now("");  // reports an error of any line
+}
+
+Result<HistoryQuery> history_query_of(const Arguments& arguments) {
+  if (!arguments.has("--from") && (arguments.has("--key-file") || arguments.has("--history"))) {
+    return fail(Code::Invalid, "--key-file and --history need --from");
+  }
+  HistoryQuery query{.prefix = arguments.text("PREFIX"), .since = {}, .to = {}};
+  if (arguments.has("--since")) query.since = TRY(parse_moment("--since", arguments.text("--since")));
+  if (arguments.has("--to")) query.to = TRY(parse_moment("--to", arguments.text("--to")));
+  return query;
+}
+
+int run_history(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  const Result<HistoryQuery> query = history_query_of(arguments);
+  if (!query) return fail_usage(query.error().message);
+  if (arguments.has("--from")) return print_history_of_backup(BackupFlags::of(arguments), *query, command.json);
+  return print_history_of_cluster(client, command, *query);
+}
+
 constexpr std::string_view kKeyHistoryHelp = R"(Examples:
   witan history /app/
       prints a line for each change, oldest first: revision, time, put, delete or acl, key, and the new or deleted value
   witan history /app/ --since 10m
       prints only the changes of the last ten minutes
+  witan history /app/ --from /backups/archive --since 3h --to 2h
+      reads an archive without a cluster, also the changes that the cluster has compacted
 
 Values are cut after 256 bytes; `witan get KEY --at REVISION` prints a whole value.
 )";
@@ -66,11 +99,15 @@ Values are cut after 256 bytes; `witan get KEY --at REVISION` prints a whole val
 
 CommandFamily history_command() {
   constexpr std::string_view kSummary = "List the past changes of the keys with a prefix.";
-  const Parameter prefix{
-      .name = "PREFIX", .kind = Parameter::Kind::Text, .help = "the beginning of the keys", .required = true};
-  const Parameter since{"--since", Parameter::Kind::Name, "only the changes after this moment", kMomentHelp};
-  return {
-      "history", kSummary, {{"", kSummary, kKeyHistoryHelp, {prefix, since}, Subcommand::Program::None, run_history}}};
+  using Kind = Parameter::Kind;
+  const std::vector<Parameter> parameters = {
+      {.name = "PREFIX", .kind = Kind::Text, .help = "the beginning of the keys", .required = true},
+      {"--since", Kind::Name, "only the changes after this moment", kMomentHelp},
+      {"--to", Kind::Name, "only the changes up to this moment", kMomentHelp},
+      {"--from", Kind::Name, kFromFlagHelp, "BACKUP"},
+      {"--key-file", Kind::Name, kKeyFileHelp, "FILE"},
+      {"--history", Kind::Name, kHistoryFlagHelp, "ID"}};
+  return {"history", kSummary, {{"", kSummary, kKeyHistoryHelp, parameters, Subcommand::Program::None, run_history}}};
 }
 
 }  // namespace witan::cli

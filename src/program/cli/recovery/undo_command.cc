@@ -1,4 +1,13 @@
-// `witan undo`.
+// `witan undo`: restores the keys of a prefix with new writes, so that watchers see the undo and a second undo can
+// revert it.
+//
+// The command passes over the keys twice, a page at a time, because a prefix can be larger than any request. The first
+// pass prints the plan, and the second pass writes. A member plans each page (services/undo/planner.h), because the
+// member has the history and checks the caller's rights. With --from, the command reads the old keys and sends them
+// with each page.
+//
+// Both passes name the revision at which the command began. A key that has changed since that revision is left out,
+// because the user has not seen its change in the plan. Pages are separate writes, so an interrupted undo is repeated.
 #include <fmt/format.h>
 #include <unistd.h>
 #include <array>
@@ -11,16 +20,16 @@
 #include <string_view>
 #include <utility>
 #include <vector>
+#include "client/connection/error_kind.h"
 #include "foundation/os/disk.h"
 #include "foundation/os/files/part_file.h"
-#include "foundation/os/loop.h"
 #include "foundation/os/memory.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/cluster/backup_file.h"
 #include "program/cli/key_text.h"
 #include "program/cli/recovery/archive_reading.h"
-#include "program/cli/recovery/backup_place.h"
+#include "program/cli/recovery/backup_source.h"
 #include "program/cli/recovery/moment.h"
 #include "program/cli/terminal.h"
 #include "services/undo/changes.h"
@@ -42,6 +51,7 @@ class UndoTally {
     constexpr size_t kSomeLines = 20;
     const size_t count = ++counts_.at(static_cast<size_t>(step.effect));
     if (!is_shown) return;
+    // Each effect has its own limit of lines, so that many changed keys do not hide one deletion.
     const std::string_view name = undo::name_of(step.effect);
     if (listed_ == Listed::Json) {
       wire::JsonWriter out;
@@ -115,10 +125,12 @@ class UndoRun {
  public:
   UndoRun(const Client& client, const Arguments& arguments) : client_(client), arguments_(arguments) {}
 
-  // Returns a description of the target.
+  // Converts the moment to a revision once, so that an age means the same in all pages. Returns a description of the
+  // target.
   Result<std::string> prepare(const undo::Moment& moment) {
     const bool has_backup = arguments_.has("--from");
     const undo::Location target = has_backup ? TRY(open_backup(moment)) : TRY(locate_in_cluster(client_, moment));
+    // Revision 1 has no keys, so a mistyped time would delete the whole prefix.
     if (target.revision.value == 1 && (moment.time_ms || moment.ago_ms)) {
       return fail(Code::OutOfRange, "this moment is before the first write; `witan history` lists the times");
     }
@@ -160,22 +172,11 @@ class UndoRun {
   const std::string& rescue_file() const { return rescue_file_; }
 
  private:
-  Result<undo::Location> open_backup(undo::Moment moment) {
-    const std::string path = arguments_.text("--from");
-    const auto place = TRY(disk_of(path));
-    env::Disk& disk = *place;
-    const bool is_archive = TRY(is_folder(disk, path));
-    if (is_archive) {
-      const archive::Folder folder = TRY(archive_folder(disk, path, arguments_.text("--key-file")));
-      const Histories histories = TRY(read_histories(folder));
-      const archive::Files files = TRY(choose_history(histories, arguments_.text("--history")));
-      backup_ = TRY(archive::Replayer(folder, files, progress_.callback()).restore(target_of(moment, files)));
-    } else {
-      const auto file = TRY(disk.open(path, env::OpenMode::Read));
-      backup_ = TRY(read_backup(path, *file, &progress_)).store;
-    }
-    if (is_archive || !arguments_.has("--to")) moment = {.revision = backup_->revision()};
-    return undo::locate(store::Past(*backup_), moment, os::Loop("clock").wall());
+  Result<undo::Location> open_backup(const undo::Moment& moment) {
+    const BackupSource source = TRY(BackupSource::open(BackupFlags::of(arguments_), progress_));
+    BackupState state = TRY(source.restore(moment));
+    backup_ = std::move(state.store);
+    return state.location;
   }
 
   // A backup from before the first archiver has no number of a history. Its last revision must then have the same time
@@ -212,10 +213,12 @@ class UndoRun {
     return {};
   }
 
+  // Sends one page. The writes of an undo need memory, and could cause a compaction of the history that the undo reads.
+  // The member then rejects the page, and the page is sent again from a backup.
   Result<undo::UndoPage> call_undo(undo::UndoRequest request) {
     if (backup_ != nullptr) request.backup = undo::read_backup_page(store::Past(*backup_), request);
     Result<undo::UndoPage> page = call_history<undo::UndoPage>(client_, "Undo", request);
-    // A backup brings no recipe back.
+    // An undo from a backup restores no recipes. So a plan with recipes fails here, and does not continue without them.
     if (page || page.error() != undo::short_of_memory() || backup_ != nullptr || has_recipes_) return page;
     const Result<> rescued = rescue_history();
     if (rescued) return call_undo(std::move(request));
@@ -242,6 +245,7 @@ class UndoRun {
       if (request_.applies && step.turn.value != 0) {
         turns_[{step.turn, step.as_of}].push_back(step.key);
       } else {
+        // The preview has listed the keys, so the second pass lists only keys with a newer change.
         tally.add(step, !request_.applies || step.effect == undo::Effect::Newer);
       }
     }
@@ -249,7 +253,7 @@ class UndoRun {
     if (request_.applies) progress_.show("writing the keys", tally.writes(), expected_);
   }
 
-  // See undo::Step::turn.
+  // Writes the deferred keys of recipes after all other keys, in the order of their turns (see undo::Step::turn).
   Result<> run_turns(UndoTally& tally) {
     for (auto& [turn, keys] : std::exchange(turns_, {})) {
       undo::UndoRequest request = request_;
@@ -266,9 +270,9 @@ class UndoRun {
   Progress progress_;
   std::unique_ptr<store::Store> backup_;
   undo::UndoRequest request_;
-  size_t expected_ = 0;       // writes
+  size_t expected_ = 0;       // the writes in the preview
   std::string last_page_;     // the cursor of the last page in the preview
-  bool has_recipes_ = false;  // that return
+  bool has_recipes_ = false;  // the plan restores a deleted recipe
   bool is_foreign_ = false;
   std::string rescue_file_;
   std::set<undo::ParentNote> noted_parents_;
@@ -277,13 +281,18 @@ class UndoRun {
 
 int fail_undo(const ClientCommand& command, const Arguments& arguments, const Error& error) {
   fail_reading(command, "undo", error);
-  if (error.message.contains("raise --memory")) {
-    print_error("For an undo, raise the limit: a compaction also removes the state that you want back.");
-  } else if (error.message.contains("compacted") && !arguments.has("--from")) {
-    print_error("--from names a backup or an archive with older data.");
+  switch (client::error_kind(error)) {
+    case client::ErrorKind::PrefixMemoryFull:
+      print_error("For an undo, raise the limit: a compaction also removes the state that you want back.");
+      break;
+    case client::ErrorKind::Compacted:
+      if (!arguments.has("--from")) print_error("--from names a backup or an archive with older data.");
+      break;
+    case client::ErrorKind::PermissionDenied:
+      if (arguments.has("--from")) print_error("--from needs the role root.");
+      break;
+    default: break;
   }
-  if (error.message.contains("permission denied") && arguments.has("--from"))
-    print_error("--from needs the role root.");
   return kError;
 }
 
@@ -326,6 +335,7 @@ int run_undo(const Client& client, const ClientCommand& command, const Arguments
     print_error("witan: warning: the backup belongs to another cluster, or to this one before a restore or recovery");
   }
 
+  // A script cannot answer a question, so without --yes a script gets only the plan.
   const bool may_ask = !command.json && ::isatty(STDIN_FILENO) == 1 && ::isatty(STDOUT_FILENO) == 1;
   if (preview.writes() == 0 || (!arguments.has("--yes") && !may_ask)) {
     const std::string text = preview.writes() == 0 ? "nothing to change\n" : "nothing was changed: add --yes\n";
@@ -362,7 +372,7 @@ CommandFamily undo_command() {
   const std::vector<Parameter> parameters = {
       {.name = "PREFIX", .kind = Kind::Text, .help = "the beginning of the keys", .required = true},
       {"--to", Kind::Name, "the moment whose keys return (default with --from: the newest one)", kMomentHelp},
-      {"--from", Kind::Name, "a file of `witan backup` or a directory of `witan archive`; also s3://", "BACKUP"},
+      {"--from", Kind::Name, kFromFlagHelp, "BACKUP"},
       {"--key-file", Kind::Name, kKeyFileHelp, "FILE"},
       {"--history", Kind::Name, kHistoryFlagHelp, "ID"},
       {"--single", Kind::Switch, "only the key that equals PREFIX"},
