@@ -243,6 +243,12 @@ int run_consul_command(std::span<const std::string> words, HclReader read) {
   return print_consul_usage(words);
 }
 
+std::vector<std::string_view> consul_command_names() {
+  std::vector<std::string_view> names;
+  for (const ConsulCommand& command : kConsulCommands) names.push_back(command.name);
+  return names;
+}
+
 int print_line(std::string_view line) { return print_text(shown(line)); }
 
 int print_text(std::string_view text) {

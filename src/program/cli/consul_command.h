@@ -4,6 +4,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "foundation/base/result.h"
 
@@ -20,5 +21,8 @@ struct HclReader {
 // `words` follow the name of the program. Returns the exit code. Output and exit codes are those of Consul, because
 // scripts read them.
 int run_consul_command(std::span<const std::string> words, HclReader read);
+
+// The commands of run_consul_command(), such as "kv get".
+std::vector<std::string_view> consul_command_names();
 
 }  // namespace witan::cli

@@ -15,6 +15,7 @@
 #include "program/cli/status.h"
 #include "program/main/client_commands.h"
 #include "program/main/completion.h"
+#include "program/main/help_command.h"
 #include "program/main/server_command.h"
 #include "program/server/version.h"
 #include "program/settings/agent_config.h"
@@ -525,7 +526,8 @@ CLI::App* declare_status(CLI::App& app, StatusArguments& arguments) {
       app.add_subcommand("status", "Show the members of a running cluster: leader, lag, sizes, alarms and clocks.");
   status->footer(
       "\nExit code: 0 the cluster is healthy; 3 it serves its clients, but has a problem; 1 it does not serve them\n"
-      "(no majority answers, or an alarm stops writes); 2 wrong usage. The last lines name the problems.");
+      "(no majority answers, or an alarm stops writes); 2 wrong usage; 4 only a part of the cluster could be seen.\n"
+      "The last lines name the problems.");
   arguments.connection.declare(*status, ConnectionFlags::Timeout::Without);
   status->add_flag("--json", arguments.json, "print one line of JSON");
   return status;
@@ -704,6 +706,7 @@ Invocation read_command_line(std::vector<std::string> arguments, config::ConfigS
       {declare_cert(app, cert), [&](const CLI::App&) { return Invocation{.cert = cert}; }},
       {declare_completion(app), [&](const CLI::App& it) { return print_completion(app, it); }},
       {declare_version(app), print_version},
+      {declare_help(app), [&](const CLI::App& it) { return show_help(it, sources); }},
   };
   declare_import_etcd(*app.get_subcommand("import"), from_etcd);
   declare_import_consul(*app.get_subcommand("import"), from_consul);

@@ -1,5 +1,6 @@
 #include "program/main/completion.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -33,6 +34,15 @@ void add_levels(const CLI::App& command, const std::string& path, std::vector<Le
   for (const CLI::App* part : parts) level.commands.push_back({part->get_name(), part->get_description()});
   levels.push_back(std::move(level));
   for (const CLI::App* part : parts) add_levels(*part, path + " " + part->get_name(), levels);
+}
+
+// `witan help` is followed by the names of the other commands.
+void add_help_levels(std::vector<Level>& levels) {
+  std::ranges::find(levels, "witan help", &Level::path)->commands = levels.front().commands;
+  for (const Level& level : std::vector(levels.begin() + 1, levels.end())) {
+    if (level.path == "witan help") continue;
+    levels.push_back({.path = "witan help" + level.path.substr(level.path.find(' ')), .commands = level.commands});
+  }
 }
 
 // One word of a shell. All three shells understand this form.
@@ -176,6 +186,7 @@ complete -c witan -n '__witan_at program' -a '(__fish_complete_command)'
 std::string completion_script(const CLI::App& app, std::string_view shell) {
   std::vector<Level> levels;
   add_levels(app, "witan", levels);
+  add_help_levels(levels);
   if (shell == "zsh") return zsh_script(levels);
   return shell == "fish" ? fish_script(levels) : bash_script(levels);
 }

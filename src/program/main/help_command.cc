@@ -1,0 +1,116 @@
+// The command checks the names, and then reads them again with --help, so that both ways print the same text. The check
+// comes first, because a command would take an unknown name for its argument.
+#include "program/main/help_command.h"
+
+#include <algorithm>
+#include <set>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+#include <CLI/CLI.hpp>
+
+#include "foundation/base/printable.h"
+#include "foundation/wire/json_object.h"
+#include "program/cli/consul_command.h"
+
+namespace witan::server {
+namespace {
+
+constexpr std::string_view kHelpExamples = R"(
+Examples:
+  witan help task submit
+      prints the same as `witan task submit --help`
+  witan help consul kv get
+      prints the same as `consul kv get -help`
+  witan help task --json
+      prints the summary, the subcommands and the flags as one object
+)";
+
+// The names that may follow `path`, for the commands that CLI11 does not parse. `path` ends with a space.
+std::set<std::string> foreign_subcommands(const std::string& path) {
+  std::vector<std::string> commands = {"check consul", "check etcd", "check zookeeper", "consul agent",
+                                       "consul validate"};
+  for (const std::string_view name : cli::consul_command_names()) commands.push_back(fmt::format("consul {}", name));
+  std::set<std::string> names;
+  for (const std::string& command : commands) {
+    if (!command.starts_with(path)) continue;
+    const std::string rest = command.substr(path.size());
+    names.insert(rest.substr(0, rest.find(' ')));
+  }
+  return names;
+}
+
+// Returns the innermost command that CLI11 knows. Error: Invalid, with the possible names.
+Result<const CLI::App*> find_help_topic(const CLI::App& app, std::span<const std::string> words) {
+  const CLI::App* command = &app;
+  std::string path;
+  for (const std::string& word : words) {
+    std::set<std::string> names = foreign_subcommands(path);
+    const std::vector<const CLI::App*> parts = command->get_subcommands(nullptr);
+    for (const CLI::App* part : parts) names.insert(part->get_name());
+    const auto found = std::ranges::find_if(parts, [&](const CLI::App* part) { return part->check_name(word); });
+    if (found != parts.end()) {
+      command = *found;
+    } else if (!names.contains(word)) {
+      const std::string choices =
+          names.empty() ? "no subcommands" : fmt::format("the commands {}", fmt::join(names, ", "));
+      return fail(Code::Invalid, fmt::format("unknown command '{}'; witan {}has {}", word, path, choices));
+    }
+    path += word + ' ';
+  }
+  return command;
+}
+
+std::string help_json(const CLI::App& command) {
+  const auto part_json = [](const CLI::App* part) {
+    return wire::JsonObject().field("name", part->get_name()).field("summary", part->get_description()).text();
+  };
+  const auto option_json = [](const CLI::Option* option) {
+    return wire::JsonObject().field("name", option->get_name()).field("summary", option->get_description()).text();
+  };
+  wire::JsonObject out;
+  out.field("name", command.get_name()).field("summary", command.get_description());
+  out.list("commands", command.get_subcommands(nullptr), part_json);
+  return out.list("arguments", command.get_options(), option_json).line();
+}
+
+Invocation wrong_help_usage(std::string_view text) {
+  return {.text = fmt::format("witan: {}\n", printable(text)), .exit_code = cli::kUsage};
+}
+
+}  // namespace
+
+CLI::App* declare_help(CLI::App& app) {
+  CLI::App* help = app.add_subcommand("help", "Print the arguments and examples of a command.");
+  help->footer(std::string(kHelpExamples));
+  help->add_option("COMMAND")->description("a command (default: list all commands)");
+  // The longest names have four words: consul acl token create. Each word has its own option, because CLI11 would split
+  // [a,[b]] for a list, with unlimited recursion.
+  help->add_option("SUBCOMMAND")->description("the second word of its name");
+  help->add_option("THIRD")->description("the third word");
+  help->add_option("FOURTH")->description("the fourth word");
+  help->add_flag("--json")->description("print JSON; not for consul, proxy, etcd and check");
+  return help;
+}
+
+Invocation show_help(const CLI::App& help, config::ConfigSources& sources) {
+  std::vector<std::string> words;
+  for (const CLI::Option* option : help.get_options()) {
+    if (option->get_positional() && option->count() > 0) words.push_back(option->results().front());
+  }
+  const Result<const CLI::App*> topic = find_help_topic(*help.get_parent(), words);
+  if (!topic) return wrong_help_usage(topic.error().message);
+  words.emplace_back("--help");
+  Invocation invocation = read_command_line(std::move(words), sources);
+  if (help.count("--json") == 0) return invocation;
+  if (invocation.consul || invocation.etcd || invocation.check) {
+    return wrong_help_usage(fmt::format("the help of {} exists only as text: remove --json", (*topic)->get_name()));
+  }
+  return {.text = help_json(**topic)};
+}
+
+}  // namespace witan::server
