@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include <absl/strings/ascii.h>
+
 #include "api/console/call.h"
 
 namespace witan::console {
@@ -56,20 +58,21 @@ class RecordList {
   }
 
   // ---- The filter. Reads only the fields that the visitor gets.
-  bool matches(const auth::User& user) const { return user.name.contains(filter_) || any_matches(user.roles); }
+  bool matches(const auth::User& user) const { return text_matches(user.name) || any_matches(user.roles); }
   bool matches(const auth::Role& role) const {
-    if (role.name.contains(filter_)) return true;
-    return reads_acls_ && (role.description.contains(filter_) || any_matches(policies_of(role.links)));
+    if (text_matches(role.name)) return true;
+    return reads_acls_ && (text_matches(role.description) || any_matches(policies_of(role.links)));
   }
   bool matches(const auth::Policy& policy) const {
-    return policy.name.contains(filter_) || policy.description.contains(filter_) || policy.source.contains(filter_);
+    return text_matches(policy.name) || text_matches(policy.description) || text_matches(policy.source);
   }
   bool matches(const auth::Token& token) const {
-    return token.accessor.contains(filter_) || token.description.contains(filter_) || any_matches(token.roles) ||
+    return text_matches(token.accessor) || text_matches(token.description) || any_matches(token.roles) ||
            any_matches(policies_of(token.links));
   }
+  bool text_matches(const std::string& text) const { return absl::AsciiStrToLower(text).contains(filter_); }
   bool any_matches(std::span<const std::string> names) const {
-    return std::ranges::any_of(names, [this](const std::string& name) { return name.contains(filter_); });
+    return std::ranges::any_of(names, [this](const std::string& name) { return text_matches(name); });
   }
 
   // ---- The fields of the records
@@ -119,7 +122,7 @@ class RecordList {
 
   wire::JsonWriter& out_;
   const auth::Tables& tables_;
-  const std::string_view filter_;
+  const std::string_view filter_;  // in lower case
   const bool is_root_;
   const bool reads_acls_;
   const auth::User* const own_user_;    // null: the visitor is no user
@@ -130,7 +133,7 @@ class RecordList {
 
 Result<> list_access(const CallPtr& call) {
   const std::string kind = call->in("kind").text();
-  const std::string filter = call->in("filter").text();
+  const std::string filter = absl::AsciiStrToLower(call->in("filter").text());
   TRY(call->document.check());
   if (filter.size() > kShownDescription) return fail(Code::Invalid, "the filter has at most 256 bytes");
   if (!call->visitor.confined_to.empty()) return std::unexpected(denied("read users and tokens on this port"));

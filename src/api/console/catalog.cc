@@ -164,12 +164,13 @@ Result<> list_services(const CallPtr& call) {
 
 Result<> list_instances(const CallPtr& call) {
   const Selection selection{call->in("service").text(), call->in("node").text()};
-  const std::string filter = call->in("filter").text();
+  const std::string filter = absl::AsciiStrToLower(call->in("filter").text());
   TRY(call->document.check());
   if (selection.service.empty() == selection.node.empty()) return fail(Code::Invalid, "name a service or a node");
   const auto instances = std::make_shared<ByStatus<registry::Instance>>();
   const auto visit = [instances, filter](const registry::Catalog& catalog, const registry::ServicePtr& one) {
-    if (!one->id.contains(filter) && !one->node.contains(filter) && !one->address.contains(filter)) return;
+    const auto matches = [&](const std::string& text) { return absl::AsciiStrToLower(text).contains(filter); };
+    if (!matches(one->id) && !matches(one->node) && !matches(one->address)) return;
     registry::Instance instance = catalog.instance(one);
     const Status status = instance.status();
     instances->add(status, std::move(instance));
@@ -188,7 +189,8 @@ Result<> list_nodes(const CallPtr& call) {
     for (size_t count = 0; count < kInstancesPerTurn && cursor.size() > 0; ++count) {
       const registry::NodePtr& node = cursor.take().second;
       if (!call->visitor.rights->allows(auth::Resource::Node, auth::Verb::Read, node->name)) continue;
-      if (!absl::AsciiStrToLower(node->name).contains(filter) && !node->address.contains(filter)) continue;
+      const auto matches = [&](const std::string& text) { return absl::AsciiStrToLower(text).contains(filter); };
+      if (!matches(node->name) && !matches(node->address)) continue;
       const NodeSummary summary = summary_of(*catalog, node);
       nodes.add(summary.status, summary);
     }

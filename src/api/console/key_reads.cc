@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include <absl/strings/ascii.h>
+
 #include "api/console/call.h"
 #include "api/console/walk.h"
 #include "core/serving/member_keys.h"
@@ -137,6 +139,8 @@ void write_versions(const CallPtr& call, const std::shared_ptr<History>& history
   read_key(call->context, call->visitor, history->key, revision, write);
 }
 
+std::string lower_case(std::string_view bytes) { return absl::AsciiStrToLower({bytes.data(), bytes.size()}); }
+
 std::string state_in(std::string_view value) {
   constexpr size_t kMaxRecord = 256 << 10;
   constexpr size_t kMaxState = 16;
@@ -173,10 +177,13 @@ Result<> list_folder(const CallPtr& call) {
   return {};
 }
 
+// The text matches in any case of its ASCII letters. The prefix is exact, because the prefix selects the range to read.
+// A search in the parent folder finds a prefix of unknown case, because the text is compared with the whole key.
 Result<> search_keys(const CallPtr& call) {
   constexpr size_t kMaxText = 256;  // bounds the time of a comparison
   store::KeyRange range = TRY(requested_range(*call));
   std::string text = TRY(bytes_of(call->in("text")));
+  absl::AsciiStrToLower(&text);
   const bool in_values = call->in("values").flag();
   TRY(call->document.check());
   if (text.size() > kMaxText) return fail(Code::Invalid, "the text of a search has at most 256 bytes");
@@ -184,7 +191,7 @@ Result<> search_keys(const CallPtr& call) {
                    const store::KeyVersion& key, std::string& /*from*/) mutable {
     const std::string_view value = in_values ? key.version->value.view() : std::string_view();
     if (!patience.allows(key.key.size() + value.size())) return false;
-    if (!key.key.view().contains(text) && !value.contains(text)) return true;
+    if (!lower_case(key.key.view()).contains(text) && !lower_case(value).contains(text)) return true;
     if (!room.take(key.key.size() + kPreviewBytes)) return false;
     write_key(call->out, key, kPreviewBytes);
     return true;

@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include <absl/strings/ascii.h>
+
 #include "api/console/call.h"
 #include "services/mesh/config_entries.h"
 
@@ -31,7 +33,7 @@ struct IntentionSearch {
   Result<> add(const discovery::View::Keys::Item& item, const auth::Rights& rights) {
     mesh::ConfigEntry entry = TRY(mesh::decode_config_entry(item.first, item.second->value));
     for (mesh::Intention& one : entry.sources) {
-      if (!may_read(rights, one) || (!one.source.contains(filter) && !one.destination.contains(filter))) continue;
+      if (!may_read(rights, one) || (!matches(one.source) && !matches(one.destination))) continue;
       ++total;
       found.push_back(std::move(one));
     }
@@ -39,12 +41,14 @@ struct IntentionSearch {
     return {};
   }
 
+  bool matches(const std::string& name) const { return absl::AsciiStrToLower(name).contains(filter); }
+
   void trim() {
     sort_by_precedence(found);
     found.resize(std::min(found.size(), kShownIntentions));
   }
 
-  std::string filter;
+  std::string filter;  // in lower case
   std::vector<mesh::Intention> found;
   size_t total = 0;
 };
@@ -66,7 +70,7 @@ Result<> list_datacenters(const CallPtr& call) {
 }
 
 Result<> list_intentions(const CallPtr& call) {
-  IntentionSearch search{.filter = call->in("filter").text()};
+  IntentionSearch search{.filter = absl::AsciiStrToLower(call->in("filter").text())};
   TRY(call->document.check());
   auto entries = TRY(view_of(call->context))->keys().below(mesh::entry_key(mesh::kServiceIntentions, ""));
   call->context.turns.add([call, entries = std::move(entries), search = std::move(search)]() mutable {

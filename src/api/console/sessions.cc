@@ -4,6 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include <absl/strings/ascii.h>
+
 #include "api/console/call.h"
 #include "api/console/holders.h"
 #include "api/console/survey.h"
@@ -97,10 +99,11 @@ Result<> list_consul_sessions(const CallPtr& call, const std::string& filter) {
   constexpr size_t kSessionsPerTurn = 4096;
   const discovery::View* const view = TRY(view_of(call->context));
   auto step = [call, filter, cursor = view->session_cursor(), total = size_t{0}, listed = ListedSessions()]() mutable {
+    const auto matches = [&](const std::string& text) { return absl::AsciiStrToLower(text).contains(filter); };
     for (size_t count = 0; count < kSessionsPerTurn && cursor.size() > 0; ++count) {
       const discovery::Session& session = *cursor.take().second;
       if (!call->visitor.rights->allows(auth::Resource::Session, auth::Verb::Read, session.node)) continue;
-      if (!session.id.contains(filter) && !session.name.contains(filter) && !session.node.contains(filter)) continue;
+      if (!matches(session.id) && !matches(session.name) && !matches(session.node)) continue;
       if (++total > kShownSessions) continue;
       listed.consul.push_back(session.id);
       call->out.open('{').field("id", session.id).field("name", session.name).field("node", session.node);
@@ -117,7 +120,7 @@ Result<> list_consul_sessions(const CallPtr& call, const std::string& filter) {
 
 Result<> list_sessions(const CallPtr& call) {
   const std::string kind = call->in("kind").text();
-  const std::string filter = call->in("filter").text();
+  const std::string filter = absl::AsciiStrToLower(call->in("filter").text());
   TRY(call->document.check());
   call->out.key("found").open('[');
   if (kind == "etcd") return list_leases(call, filter);
