@@ -22,6 +22,7 @@ import { SessionsPage } from "./pages/sessions";
 import { TasksPage } from "./pages/tasks";
 import { Endpoint, Notice, sentence } from "./parts";
 import { href, type Query, useRoute } from "./route";
+import { confirmDiscard } from "./unsaved";
 import "./main.css";
 
 interface Page {
@@ -140,6 +141,8 @@ function App(): JSX.Element {
     if (asksLogin) document.querySelector("dialog")?.close(); // it would block the login
   }, [asksLogin]);
   const logOut = (): void => {
+    const leaves = confirmDiscard();
+    if (!leaves) return;
     last.owner = undefined;
     ++last.users;
     setToken(null);

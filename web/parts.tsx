@@ -4,6 +4,7 @@ import { type Bytes, decode, quoted, show, textOf, utf8, visible, wholeCharacter
 import { number, size } from "./format";
 import type { Live } from "./live";
 import { href } from "./route";
+import { confirmDiscard } from "./unsaved";
 
 export type Tone = "good" | "warn" | "bad" | "plain";
 type Children = { children: ReactNode };
@@ -83,13 +84,16 @@ export const KeyLink = ({ name, children }: { name: Bytes; children?: ReactNode 
   </a>
 );
 
-/** The beginning of a value on one line. `size` is that of the whole value. */
+const PREVIEW_BYTES = 120;
+
+/** The beginning of a value, without its line ends. `size` is that of the whole value. */
 export function Preview(props: { value: Bytes; size: number }): JSX.Element {
-  const isCut = props.value.length < props.size;
-  const text = textOf(isCut ? wholeCharacters(props.value) : props.value);
+  const value = props.value.slice(0, PREVIEW_BYTES);
+  const isCut = value.length < props.size;
+  const text = textOf(isCut ? wholeCharacters(value) : value);
   if (props.size === 0) return <span className="dim">empty</span>;
   if (text === undefined) return <Badge tone="plain">binary, {size(props.size)}</Badge>;
-  return <span className="code preview">{visible(text.replace(/[ \t\r\n]+/g, " ")) + (isCut ? "…" : "")}</span>;
+  return <span className="code">{visible(text.replace(/[ \t\r\n]+/g, " ")) + (isCut ? "…" : "")}</span>;
 }
 
 /** A field whose text is applied by Enter. */
@@ -113,6 +117,19 @@ export function Filter(props: {
       <button type="submit">Find</button>
       {props.children}
     </form>
+  );
+}
+
+/** Closes an editor, and asks first if the editor has unsaved changes. */
+export function CancelEdit({ onClose }: { onClose: () => void }): JSX.Element {
+  const cancel = (): void => {
+    const discards = confirmDiscard();
+    if (discards) onClose();
+  };
+  return (
+    <button type="button" onClick={cancel}>
+      Cancel
+    </button>
   );
 }
 

@@ -26,7 +26,7 @@ export function HolderText({ holder }: { holder?: Holder }): JSX.Element {
   return (
     <>
       {user && <div>{visible(description ? `${description} (${user})` : user)}</div>}
-      {address && <div className="code">{visible(address)}</div>}
+      {address && <div className="code id">{visible(address)}</div>}
     </>
   );
 }

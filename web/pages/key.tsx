@@ -1,38 +1,18 @@
 // The page of one key: its value and history, with edit and delete by compare-and-swap.
 import { useState } from "react";
-import { call, type Key, keyOf, type RawKey, write } from "../api";
-import { arrayOf, type Bytes, bytesOf, quoted, show, textOf, utf8 } from "../bytes";
+import { type Key, write } from "../api";
+import { bytesOf, quoted, show, textOf, utf8 } from "../bytes";
 import { number, size, time } from "../format";
 import { useLive } from "../live";
-import { Confirm, Empty, Loaded, Notice, useAction } from "../parts";
+import { CancelEdit, Confirm, Empty, Loaded, Notice, useAction } from "../parts";
 import { go, href, type Query } from "../route";
+import { useUnsaved } from "../unsaved";
+import { download, type History, readHistory, SHOWN_BYTES } from "./key_history";
 import { Path } from "./keys";
 import { Difference, isCut, Value } from "./values";
 
-const SHOWN_BYTES = 256 * 1024;
 const VERSIONS = 10;
 const LARGEST_FILE = 2 * 1024 * 1024; // the ports accept no larger request by default
-
-interface History {
-  versions: Key[];
-  writable: boolean;
-  compacted?: boolean;
-}
-
-async function readHistory(key: Bytes, fields: object): Promise<History> {
-  const answer = await call<History & { versions: RawKey[] }>("history", { key: btoa(key), ...fields });
-  return { ...answer, versions: answer.versions.map(keyOf) };
-}
-
-async function download(key: Key): Promise<void> {
-  const [whole] = (await readHistory(key.key, { revision: key.modified })).versions;
-  if (whole === undefined) throw new Error("this version was compacted");
-  const link = document.createElement("a");
-  link.href = URL.createObjectURL(new Blob([arrayOf(whole.value)], { type: "application/octet-stream" }));
-  link.download = show(key.key.slice(key.key.lastIndexOf("/") + 1)) || "value";
-  link.click();
-  setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
-}
 
 /** A text area turns each line end into \n. Returns the line end of a value that survives that, or undefined. */
 function lineEndOf(key: Key): string | undefined {
@@ -45,9 +25,14 @@ function lineEndOf(key: Key): string | undefined {
 function Editor(props: { base: Key; current?: Key; refresh: () => void; onClose: () => void }): JSX.Element {
   const { base, current } = props;
   const lineEnd = lineEndOf(base);
+  // The editor begins with the stored bytes and never with formatted JSON, so that saving changes only what was typed.
+  // The value is undefined until a file is chosen.
   const [value, setValue] = useState(lineEnd === undefined ? undefined : base.value);
   const action = useAction();
+  useUnsaved(value !== undefined && value !== base.value, props.onClose);
   const conflicts = current?.modified !== base.modified;
+  // The write succeeds only if `over` is still the newest version, so that no unseen change is overwritten. Without
+  // `over`, the key must be absent, and has no lease to keep.
   const save = (over: Key | undefined): void =>
     action.run(async () => {
       const change = { key: base.key, value: value ?? "", keep_lease: over !== undefined };
@@ -104,9 +89,7 @@ function Editor(props: { base: Key; current?: Key; refresh: () => void; onClose:
             {current ? `Overwrite version ${current.version}` : "Create it again"}
           </button>
         )}
-        <button type="button" onClick={props.onClose}>
-          Cancel
-        </button>
+        <CancelEdit onClose={props.onClose} />
       </div>
     </section>
   );
@@ -115,6 +98,8 @@ function Editor(props: { base: Key; current?: Key; refresh: () => void; onClose:
 function Versions({ history }: { history: History }): JSX.Element {
   const { versions } = history;
   const oldest = versions[versions.length - 1];
+  // Each row is compared with the version before. On a full page, the oldest version serves only for that comparison,
+  // and is the first row of the next page.
   const rows = versions.length < VERSIONS ? versions : versions.slice(0, -1);
   return (
     <>
@@ -161,6 +146,7 @@ export function KeyPage({ query }: { query: Query }): JSX.Element {
   const live = useLive(`${revision} ${key}`, () =>
     readHistory(key, { revision, versions: VERSIONS, max_value: SHOWN_BYTES }),
   );
+  // Both hold the version at the time of the click, so that polling cannot change what the user edits or deletes.
   const [edited, setEdited] = useState<Key>();
   const [doomed, setDoomed] = useState<Key>();
   const action = useAction();

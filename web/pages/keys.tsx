@@ -4,8 +4,9 @@ import { call, keyOf, type RawKey, sendWrite, write } from "../api";
 import { type Bytes, decode, quoted, show, utf8 } from "../bytes";
 import { counted, size, time } from "../format";
 import { useLive } from "../live";
-import { Badge, Confirm, Empty, Filter, KeyLink, Loaded, Preview, Table, useAction } from "../parts";
+import { Badge, CancelEdit, Confirm, Empty, Filter, KeyLink, Loaded, Preview, Table, useAction } from "../parts";
 import { go, href, type Query } from "../route";
+import { forgetEdit, useUnsaved } from "../unsaved";
 import { DeletedKeys } from "./deleted";
 
 interface Listing {
@@ -35,32 +36,42 @@ export function Path({ path }: { path: Bytes }): JSX.Element {
 
 function NewKey({ prefix, onClose }: { prefix: Bytes; onClose: () => void }): JSX.Element {
   const action = useAction();
-  const submit = (event: FormEvent<HTMLFormElement>): void => {
+  const folder = decode(prefix) ?? "";
+  const [name, setName] = useState(folder);
+  const [text, setText] = useState("");
+  useUnsaved(name !== folder || text !== "", onClose);
+  const submit = (event: FormEvent): void => {
     event.preventDefault();
-    const form = event.currentTarget;
-    const key = utf8(form.querySelector("input")?.value ?? "");
-    const value = utf8(form.querySelector("textarea")?.value ?? "");
+    const key = utf8(name);
+    const value = utf8(text);
     action.run(async () => {
       if (!(await write([{ key, modified: 0 }], [{ key, value }]))) throw new Error("the key exists already");
+      forgetEdit();
+      onClose();
       go("key", { key });
     });
   };
   return (
     <form className="card" onSubmit={submit}>
       <label>
-        Key <input name="key" className="code" defaultValue={decode(prefix)} required />
+        Key{" "}
+        <input
+          name="key"
+          className="code"
+          defaultValue={folder}
+          onChange={(event) => setName(event.target.value)}
+          required
+        />
       </label>
       <label>
-        Value <textarea name="value" rows={4} spellCheck={false} />
+        Value <textarea name="value" rows={4} spellCheck={false} onChange={(event) => setText(event.target.value)} />
       </label>
       {action.failure}
       <div className="bar">
         <button type="submit" className="primary" disabled={action.busy}>
           Create
         </button>
-        <button type="button" onClick={onClose}>
-          Cancel
-        </button>
+        <CancelEdit onClose={onClose} />
       </div>
     </form>
   );
