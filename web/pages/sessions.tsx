@@ -4,9 +4,9 @@ import { call } from "../api";
 import { decode, visible } from "../bytes";
 import { duration, number } from "../format";
 import { useLive } from "../live";
-import { Empty, Filter, KeyLink, Loaded, Shown, Table } from "../parts";
+import { Badge, Empty, Filter, KeyLink, Loaded, Shown, Table } from "../parts";
 import { go, type Query } from "../route";
-import { EndButton, type Holders, HolderText } from "./holders";
+import { EndButton, type Holder, type Holders, HolderText } from "./holders";
 
 /** Each API has some of the fields. */
 interface Session {
@@ -28,7 +28,7 @@ interface SessionList {
 }
 
 const COLUMNS: Record<string, (session: Session) => ReactNode> = {
-  Id: ({ id }) => <code>{visible(id)}</code>,
+  Id: ({ id }) => <code className="id">{visible(id)}</code>,
   "#TTL": ({ ttl, ttl_ms }) => (ttl_ms === undefined ? visible(ttl || "none") : duration(ttl_ms)),
   "#Remaining": ({ remaining_ms }) => duration(remaining_ms ?? 0),
   "#Keys": ({ keys }) => (keys === undefined ? "?" : number(keys)),
@@ -37,6 +37,17 @@ const COLUMNS: Record<string, (session: Session) => ReactNode> = {
   Node: ({ node }) => visible(node ?? ""),
   Checks: ({ checks }) => visible(checks?.join(", ") ?? ""),
 };
+
+/**
+ * Clients renew a lease after a third or a half of its TTL, so less than a third remains only if a renewal is missing.
+ * The remaining time is known only for etcd's leases.
+ */
+function SessionState({ session, holder }: { session: Session; holder?: Holder }): JSX.Element {
+  if (!holder) return <Badge tone="plain">ended</Badge>;
+  const { remaining_ms, ttl_ms = 0 } = session;
+  const isExpiring = remaining_ms !== undefined && remaining_ms < ttl_ms / 3;
+  return isExpiring ? <Badge tone="warn">expiring</Badge> : <Badge tone="good">live</Badge>;
+}
 
 const KINDS = [
   {
@@ -70,9 +81,12 @@ function Sessions({ kind, title, columns, command, filter }: (typeof KINDS)[numb
             <Empty command={command}>{filter ? "None matches." : "There are none that you may read."}</Empty>
           ) : (
             <>
-              <Table columns={[...columns, "Client", "Action"]}>
+              <Table columns={["State", ...columns, "Client", "Action"]}>
                 {found.map((session) => (
                   <tr key={session.id}>
+                    <td>
+                      <SessionState session={session} holder={holders[session.id]} />
+                    </td>
                     {columns.map((column) => (
                       <td key={column} className={column.startsWith("#") ? "n" : undefined}>
                         {COLUMNS[column]?.(session)}
