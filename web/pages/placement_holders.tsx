@@ -8,6 +8,10 @@ const NAMED = 10; // partitions in one notice
 
 type Presence = "online" | "not online" | "failed" | "stopping" | "absent" | "storage replaced";
 
+/**
+ * A holder is a participant together with the storage that has the data. A participant that returns with another
+ * storage therefore does not count as the holder, even if its replica is online.
+ */
 function presenceOf(placement: Placement, partition: number, holder: Holder): Presence {
   const participant = placement.byId.get(holder.id);
   if (participant?.incarnation === undefined) return "absent";
@@ -25,9 +29,13 @@ function named(partitions: number[]): string {
   return `${counted(partitions.length, "partition")} (${first.join(", ")}${partitions.length > NAMED ? ", …" : ""})`;
 }
 
-/** `served` has the partitions with a primary. */
+/**
+ * No key says why a partition has no primary, so the page derives the reason from the holders and their presence.
+ * `served` has the partitions with a primary.
+ */
 export function HolderNotices(props: { placement: Placement; name: Bytes; served: Set<number> }): JSX.Element {
   const { placement, name, served } = props;
+  // A strict partition that has lost its record cannot tell which participant has the data, so the partition waits.
   const waiting = placement.strict ? placement.unrecorded.filter((partition) => !served.has(partition)) : [];
   const lacking: number[] = [];
   const restarted: number[] = [];
@@ -36,9 +44,12 @@ export function HolderNotices(props: { placement: Placement; name: Bytes; served
   for (const [partition, { epoch, holders, comparesVersions, skipped }] of placement.data) {
     const presences = holders.map((holder) => presenceOf(placement, partition, holder));
     const online = presences.filter((presence) => presence === "online").length;
+    // One present holder can start the partition. A comparison of versions needs all holders, because any holder may
+    // have the newest data.
     const isPresent = (presence: Presence): boolean => presence === "not online";
     const hasEnough = comparesVersions ? presences.every(isPresent) : presences.some(isPresent);
     const canStart = holders.length === 0 || online > 0 || hasEnough;
+    // A skipped holder has missed a comparison. If the holder returns with newer data, the primary lacks writes.
     if (skipped.some((each) => each.hasNewerData)) stopped.push(partition);
     else if (skipped.length > 0) skipping.push(partition);
     // Other placements wait only during the delay of an absent holder, and not with a single replica.
@@ -46,6 +57,7 @@ export function HolderNotices(props: { placement: Placement; name: Bytes; served
       placement.strict || (placement.hasPrimaries && placement.replicas > 1 && presences.includes("absent"));
     if (mayWait && !served.has(partition) && !canStart) waiting.push(partition);
     else if (placement.strict && online < placement.minHolders) lacking.push(partition);
+    // The first start makes epoch 1. Each later epoch began without the data of the epoch before.
     if (epoch > 1) restarted.push(partition);
   }
   return (
