@@ -20,8 +20,7 @@ set(WITAN_ALL_MODULES
     foundation/base foundation/env foundation/env/testing foundation/wire foundation/proto foundation/os foundation/http
     core/raft core/auth core/store core/wal core/peer core/node core/serving
     services/status services/registry services/mesh services/proxy services/discovery services/checks services/dns
-    services/undo
-    services/watches
+    services/inventory services/undo services/watches
     api/etcd api/zookeeper api/consul api/agent api/console
     client/connection recipes/messaging recipes/tasks recipes/configuration recipes/placement recipes/mirror
     client/library

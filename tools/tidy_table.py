@@ -21,7 +21,7 @@ GROUPS = {
     "client": ("foundation", "services"),
     "simulation": ("foundation", "core", "services", "api", "client"),
     "program": ("foundation", "core", "services", "api", "client"),
-    "recipes": ("foundation", "core", "client", "simulation", "program"),
+    "recipes": ("foundation", "core", "services", "client", "simulation", "program"),
 }
 
 BASE, ENV, WIRE, OS = "foundation/base", "foundation/env", "foundation/wire", "foundation/os"
@@ -49,6 +49,8 @@ CATALOG = (REGISTRY, "services/discovery")
 CONSUL_SERVICES = (*CATALOG, MESH, "services/checks", "services/dns")
 HTTP_ON_LOOP = headers(HTTP, "exchange", "browser_guard")  # the other headers of http block
 SERVER_REPORT = "core/node/founding/server_report.h"
+INVENTORY = "services/inventory"
+RECIPE_KEYS = headers(INVENTORY, "recipe_keys")
 RAFT_TYPES = headers("core/raft", "types", "message")
 RECIPE_USES = (BASE, ENV, WIRE, CONNECTION)
 RECIPES = ("recipes/messaging", "recipes/tasks", "recipes/configuration")
@@ -70,6 +72,7 @@ MODULES = {
     "core/node": Module((BASE, ENV, WIRE, AUTH, "core/raft", "core/store", "core/wal", "core/peer")),
     SERVING: Module(BELOW_API, API_SEES),
     "services/status": Module((BASE, WIRE)),
+    INVENTORY: Module((BASE, WIRE)),
     REGISTRY: Module((BASE, ENV, WIRE)),
     MESH: Module((BASE, AUTH, WIRE), libraries=("openssl",)),
     "services/proxy": Module((BASE, ENV, WIRE, MESH), HTTP_ON_LOOP),
@@ -83,7 +86,7 @@ MODULES = {
     UNDO: Module(
         (BASE, WIRE, AUTH),
         (*API_SEES, *headers("core/store", "past", "path"),
-         *headers(SERVING, "member_keys"), "services/discovery/rows.h"),
+         *headers(SERVING, "member_keys"), "services/discovery/rows.h", *RECIPE_KEYS),
     ),
     WATCHES: Module((BASE, ENV, WIRE, OS, HTTP), ("services/discovery/filter.h",)),
     "api/etcd": Module((*API_USES, UNDO, "services/status"), API_SEES, ("protobuf", "json")),
@@ -94,10 +97,12 @@ MODULES = {
         (*API_USES, *CONSUL_SERVICES), (*API_SEES, *HTTP_ON_LOOP, "core/store/accounting.h", SERVER_REPORT), ("re2",)
     ),
     "api/agent": Module((*BELOW_API, *CONSUL_SERVICES, SERVING, "api/consul"), (*STATE_SEES, "core/store/store.h")),
-    "api/console": Module((*BELOW_API, *CATALOG, SERVING, "services/status", MESH, UNDO), (*API_SEES, *HTTP_ON_LOOP)),
-    CONNECTION: Module((BASE, ENV, WIRE, REGISTRY)),
-    **dict.fromkeys((*RECIPES, "recipes/mirror"), Module(RECIPE_USES)),
-    "recipes/placement": Module((*RECIPE_USES, "recipes/messaging")),
+    "api/console": Module(
+        (*BELOW_API, *CATALOG, SERVING, "services/status", MESH, UNDO, INVENTORY), (*API_SEES, *HTTP_ON_LOOP)
+    ),
+    CONNECTION: Module((BASE, ENV, WIRE, REGISTRY), RECIPE_KEYS),
+    **dict.fromkeys((*RECIPES, "recipes/mirror"), Module(RECIPE_USES, RECIPE_KEYS)),
+    "recipes/placement": Module((*RECIPE_USES, "recipes/messaging"), RECIPE_KEYS),
     LIBRARY: Module(
         ("witan", BASE, ENV, OS, REGISTRY, CONNECTION, *RECIPES, "recipes/placement"), headers(WIRE, "json"), ("posix",)
     ),

@@ -116,7 +116,9 @@ Result<Keys> Keys::of(std::string_view name) {
   return Keys(name);
 }
 
-std::string Keys::version(int64_t number) const { return fmt::format("{}/versions/{:010}", name_, number); }
+std::string Keys::version(int64_t number) const {
+  return fmt::format("{}{}{:010}", name_, inventory::configuration::kVersions, number);
+}
 
 VersionId VersionId::of(int64_t number, std::string_view bytes) { return {number, crc32c(bytes)}; }
 

@@ -13,6 +13,7 @@
 #include "client/connection/messages.h"
 #include "foundation/base/result.h"
 #include "foundation/base/time.h"
+#include "services/inventory/recipe_keys.h"
 
 namespace witan::configuration {
 
@@ -31,10 +32,10 @@ class Keys {
 
   const std::string& name() const { return name_; }
   // The prefix of history(), offer() and reports(), which sort in this order.
-  std::string state() const { return name_ + "/state/"; }
-  std::string history() const { return state() + "history"; }
-  std::string offer() const { return state() + "offer"; }
-  std::string reports() const { return state() + "reports/"; }
+  std::string state() const { return name_ + std::string(inventory::configuration::kState); }
+  std::string history() const { return name_ + std::string(inventory::configuration::kHistory); }
+  std::string offer() const { return name_ + std::string(inventory::configuration::kOffer); }
+  std::string reports() const { return name_ + std::string(inventory::configuration::kReports); }
   std::string version(int64_t number) const;
 
  private:

@@ -62,7 +62,7 @@ struct MessagingFormat : MessageFormat {
   }
 };
 
-constexpr std::string_view kIdFolder = "id/";
+constexpr std::string_view kIdFolder = inventory::messaging::kIds;
 constexpr std::string_view kSenderFolder = "from/";
 
 }  // namespace

@@ -13,6 +13,7 @@
 #include "foundation/base/blob.h"
 #include "foundation/base/result.h"
 #include "foundation/wire/grpc.h"
+#include "services/inventory/recipe_keys.h"
 
 namespace witan::messaging {
 
@@ -37,7 +38,8 @@ Result<> check_size(std::string_view what, size_t size, size_t most);
 
 class Keys {
  public:
-  explicit Keys(const std::string& group) : members_(group + "/"), own_(group + ".~v1/") {}
+  explicit Keys(const std::string& group)
+      : members_(group + "/"), own_(group + std::string(inventory::messaging::kRoot)) {}
 
   // The range of all keys. It is one range, because '.' is the byte before '/'.
   const std::string& begin() const { return own_; }

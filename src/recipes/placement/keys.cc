@@ -50,19 +50,21 @@ bool is_id(std::string_view text) {
 std::string Keys::reports(const Incarnation& of) const { return fmt::format("{}{}/", reports(of.id), of.number); }
 std::string Keys::orders(const Incarnation& of) const { return fmt::format("{}{}/", orders(of.id), of.number); }
 std::string Keys::report(const Incarnation& of, PartitionId partition) const {
-  return fmt::format("{}/view/replicas/{}/{}/{}", name_, of.id, of.number, partition);
+  return fmt::format("{}{}{}/{}/{}", name_, paths::kReplicas, of.id, of.number, partition);
 }
 std::string Keys::order(const Incarnation& of, PartitionId partition) const {
-  return fmt::format("{}/orders/{}/{}/{}", name_, of.id, of.number, partition);
+  return fmt::format("{}{}{}/{}/{}", name_, paths::kOrders, of.id, of.number, partition);
 }
-std::string Keys::slots(PartitionId partition) const { return fmt::format("{}/slots/{}/", name_, partition); }
+std::string Keys::slots(PartitionId partition) const { return fmt::format("{}{}{}/", name_, paths::kSlots, partition); }
 std::string Keys::slot(PartitionId partition, std::string_view state, uint32_t slot) const {
-  return fmt::format("{}/slots/{}/{}/{}", name_, partition, state, slot);
+  return fmt::format("{}{}{}/{}/{}", name_, paths::kSlots, partition, state, slot);
 }
-std::string Keys::owners(PartitionId partition) const { return fmt::format("{}/control/owners/{}", name_, partition); }
+std::string Keys::owners(PartitionId partition) const {
+  return fmt::format("{}{}{}", name_, paths::kOwners, partition);
+}
 std::string Keys::holders(PartitionId partition) const { return fmt::format("{}{}", holders(), partition); }
 std::string Keys::preference(PartitionId partition) const {
-  return fmt::format("{}/control/preferences/{}", name_, partition);
+  return fmt::format("{}{}{}", name_, paths::kPreferences, partition);
 }
 
 ParsedKey Keys::parse(std::string_view key) const {
@@ -74,25 +76,25 @@ ParsedKey Keys::parse(std::string_view key) const {
     return valid ? out : ParsedKey{};
   };
   if (!in.skip(name_)) return {};
-  if (in.skip("/view/replicas/")) return as(Report, in.incarnation(out) && in.partition(out.partition) && in.done());
-  if (in.skip("/orders/")) {
+  if (in.skip(paths::kReplicas)) return as(Report, in.incarnation(out) && in.partition(out.partition) && in.done());
+  if (in.skip(paths::kOrders)) {
     if (!in.incarnation(out)) return {};
-    const ParsedKey::Kind kind = in.skip("inquiries/") ? Inquiry : Order;
+    const ParsedKey::Kind kind = in.skip(paths::kInquiries) ? Inquiry : Order;
     return as(kind, in.partition(out.partition) && in.done());
   }
-  if (in.skip("/control/weights/")) return as(Weights, in.partition(out.partition) && in.done());
-  if (in.skip("/slots/")) {
+  if (in.skip(paths::kWeights)) return as(Weights, in.partition(out.partition) && in.done());
+  if (in.skip(paths::kSlots)) {
     return as(Slot, in.partition(out.partition) && in.skip("/") && in.id(out.state) && in.skip("/") &&
                         in.number(out.slot) && in.done());
   }
-  if (in.skip("/control/owners/")) return as(Owners, in.partition(out.partition) && in.done());
-  if (in.skip("/control/holders/")) return as(Holders, in.partition(out.partition) && in.done());
-  if (in.skip("/control/preferences/")) return as(Preference, in.partition(out.partition) && in.done());
-  if (in.skip("/control/members/")) return as(Member, in.id(out.id) && in.done());
-  if (in.skip("/control/drains/")) return as(Drain, in.id(out.id) && in.done());
-  if (in.skip("/control/controllers/")) return as(Controller, true);
-  if (in.skip("/view/live/")) return as(Live, in.id(out.id) && in.skip("/"));
-  return as(Definition, in.skip("/view/definition") && in.done());
+  if (in.skip(paths::kOwners)) return as(Owners, in.partition(out.partition) && in.done());
+  if (in.skip(paths::kHolders)) return as(Holders, in.partition(out.partition) && in.done());
+  if (in.skip(paths::kPreferences)) return as(Preference, in.partition(out.partition) && in.done());
+  if (in.skip(paths::kMembers)) return as(Member, in.id(out.id) && in.done());
+  if (in.skip(paths::kDrains)) return as(Drain, in.id(out.id) && in.done());
+  if (in.skip(paths::kControllers)) return as(Controller, true);
+  if (in.skip(paths::kLive)) return as(Live, in.id(out.id) && in.skip("/"));
+  return as(Definition, in.skip(paths::kDefinition) && in.done());
 }
 
 }  // namespace witan::placement

@@ -7,8 +7,11 @@
 
 #include "client/connection/messages.h"
 #include "recipes/placement/layout.h"
+#include "services/inventory/recipe_keys.h"
 
 namespace witan::placement {
+
+namespace paths = inventory::placement;
 
 using client::LeaseId;
 using client::Revision;
@@ -59,21 +62,21 @@ class Keys {
   std::string all() const { return name_ + "/"; }
 
   // Routers follow these keys.
-  std::string views() const { return name_ + "/view/"; }
-  std::string definition() const { return views() + "definition"; }
-  std::string lives() const { return views() + "live/"; }
+  std::string views() const { return join(paths::kView); }
+  std::string definition() const { return join(paths::kDefinition); }
+  std::string lives() const { return join(paths::kLive); }
   // The name of a client::Queue, whose first place is the registration of the id.
   std::string live(std::string_view id) const { return lives().append(id); }
-  std::string reports() const { return views() + "replicas/"; }
+  std::string reports() const { return join(paths::kReplicas); }
   std::string reports(std::string_view id) const { return reports().append(id).append("/"); }
   std::string reports(const Incarnation& of) const;
   std::string report(const Incarnation& of, PartitionId partition) const;
 
-  std::string orders() const { return name_ + "/orders/"; }
+  std::string orders() const { return join(paths::kOrders); }
   std::string orders(std::string_view id) const { return orders().append(id).append("/"); }
   std::string orders(const Incarnation& of) const;
   std::string order(const Incarnation& of, PartitionId partition) const;
-  std::string inquiries(const Incarnation& of) const { return orders(of) + "inquiries/"; }
+  std::string inquiries(const Incarnation& of) const { return orders(of).append(paths::kInquiries); }
   std::string inquiry(const Incarnation& of, PartitionId partition) const {
     return inquiries(of) + std::to_string(partition);
   }
@@ -81,19 +84,22 @@ class Keys {
   std::string slot(PartitionId partition, std::string_view state, uint32_t slot) const;
 
   // Only controllers and operators use these keys, except that participants also use the holders and read the owners.
-  std::string controls() const { return name_ + "/control/"; }
-  std::string election() const { return controls() + "controllers"; }  // the name of a client::Queue
+  std::string controls() const { return join(paths::kControl); }
+  // The name of a client::Queue, which appends the slash itself.
+  std::string election() const { return join(paths::kControllers.substr(0, paths::kControllers.size() - 1)); }
   std::string owners(PartitionId partition) const;
-  std::string holders() const { return controls() + "holders/"; }
+  std::string holders() const { return join(paths::kHolders); }
   std::string holders(PartitionId partition) const;
   std::string preference(PartitionId partition) const;
-  std::string weights(PartitionId partition) const { return controls() + "weights/" + std::to_string(partition); }
-  std::string member(std::string_view id) const { return controls().append("members/").append(id); }
-  std::string drain(std::string_view id) const { return controls().append("drains/").append(id); }
+  std::string weights(PartitionId partition) const { return join(paths::kWeights) + std::to_string(partition); }
+  std::string member(std::string_view id) const { return join(paths::kMembers).append(id); }
+  std::string drain(std::string_view id) const { return join(paths::kDrains).append(id); }
 
   ParsedKey parse(std::string_view key) const;
 
  private:
+  std::string join(std::string_view path) const { return std::string(name_).append(path); }
+
   std::string name_;
 };
 

@@ -30,8 +30,8 @@ std::optional<LeaseId> lease_of(std::string_view worker) {
 
 std::string Keys::join(std::string_view folder, std::string_view name) const {
   std::string key;
-  key.reserve(root_.size() + folder.size() + name.size());
-  key.append(root_).append(folder).append(name);
+  key.reserve(queue_.size() + folder.size() + name.size());
+  key.append(queue_).append(folder).append(name);
   return key;
 }
 
@@ -45,11 +45,12 @@ Write Keys::deletion(std::string_view id, Revision modified, Revision seen) cons
 
 ParsedKey Keys::parse(std::string_view key) const {
   using enum ParsedKey::Kind;
-  if (!strip(key, root_) || !strip(key, "state/")) return {};
-  if (strip(key, "tasks/")) return is_name(key, kMaxId) ? ParsedKey{.kind = Task, .id = key} : ParsedKey{};
-  if (strip(key, "schedules/")) return is_name(key, kMaxName) ? ParsedKey{.kind = Schedule, .id = key} : ParsedKey{};
-  if (strip(key, "workers/")) return lease_of(key) ? ParsedKey{.kind = Worker, .worker = key} : ParsedKey{};
-  if (!strip(key, "assigned/")) return {};
+  if (!strip(key, queue_)) return {};
+  if (strip(key, paths::kTasks)) return is_name(key, kMaxId) ? ParsedKey{.kind = Task, .id = key} : ParsedKey{};
+  if (strip(key, paths::kSchedules))
+    return is_name(key, kMaxName) ? ParsedKey{.kind = Schedule, .id = key} : ParsedKey{};
+  if (strip(key, paths::kWorkers)) return lease_of(key) ? ParsedKey{.kind = Worker, .worker = key} : ParsedKey{};
+  if (!strip(key, paths::kAssigned)) return {};
   const size_t end = key.find('/', kRandomDigits + 1);
   if (end == std::string_view::npos) return {};
   const ParsedKey parsed{.kind = Assignment, .id = key.substr(end + 1), .worker = key.substr(0, end)};

@@ -9,8 +9,11 @@
 #include "client/connection/batcher.h"
 #include "client/connection/messages.h"
 #include "client/connection/names.h"
+#include "services/inventory/recipe_keys.h"
 
 namespace witan::tasks {
+
+namespace paths = inventory::queue;
 
 using client::Batcher;
 using client::check_name;
@@ -39,23 +42,23 @@ struct ParsedKey {
 // A function that gets an empty name returns the prefix of all keys of its kind.
 class Keys {
  public:
-  explicit Keys(std::string_view queue) : root_(std::string(queue) + "/") {}
+  explicit Keys(std::string_view queue) : queue_(queue) {}
 
   // The prefix of the next four kinds of keys, which the leader follows.
-  std::string state() const { return join("state/", {}); }
-  std::string assignments(std::string_view worker) const { return join("state/assigned/", worker); }
-  std::string schedule(std::string_view name) const { return join("state/schedules/", name); }
-  std::string task(std::string_view id) const { return join("state/tasks/", id); }
-  std::string worker(std::string_view worker) const { return join("state/workers/", worker); }
+  std::string state() const { return join(paths::kState, {}); }
+  std::string assignments(std::string_view worker) const { return join(paths::kAssigned, worker); }
+  std::string schedule(std::string_view name) const { return join(paths::kSchedules, name); }
+  std::string task(std::string_view id) const { return join(paths::kTasks, id); }
+  std::string worker(std::string_view worker) const { return join(paths::kWorkers, worker); }
   std::string assignment(std::string_view worker, std::string_view id) const {
     return assignments(worker).append("/").append(id);
   }
 
-  std::string data(std::string_view id) const { return join("data/", id); }
-  std::string result(std::string_view id) const { return join("results/", id); }
+  std::string data(std::string_view id) const { return join(paths::kData, id); }
+  std::string result(std::string_view id) const { return join(paths::kResults, id); }
   // Written with each dependant of the task, so that a leader that has not seen the dependant cannot delete the task.
-  std::string pin(std::string_view id) const { return join("pins/", id); }
-  std::string limit() const { return join("limit", {}); }
+  std::string pin(std::string_view id) const { return join(paths::kPins, id); }
+  std::string limit() const { return join(paths::kLimit, {}); }
 
   // The write that deletes all keys of a task. The task and its dependants were read at the revision `seen`.
   Write deletion(std::string_view id, Revision modified, Revision seen) const;
@@ -65,7 +68,7 @@ class Keys {
  private:
   std::string join(std::string_view folder, std::string_view name) const;
 
-  std::string root_;
+  std::string queue_;
 };
 
 }  // namespace witan::tasks

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 #include "core/auth/rights.h"
+#include "services/inventory/recipe_keys.h"
 
 namespace witan::undo {
 
@@ -22,25 +23,23 @@ struct RecipePart {
   bool is_folder() const { return path.ends_with('/'); }
 };
 
-constexpr std::string_view kHolders = "/control/holders/";
-constexpr std::string_view kWorkers = "/state/workers/";
 constexpr RecipePart kRecipeParts[] = {
-    {RecipeKind::Queue, "/state/tasks/", RecipeRole::Record, R"("state")"},
-    {RecipeKind::Queue, "/state/schedules/", RecipeRole::Record, R"("when")"},
-    {RecipeKind::Queue, kWorkers, RecipeRole::Record, R"("capacity")"},
-    {RecipeKind::Queue, "/data/"},
-    {RecipeKind::Queue, "/results/"},
-    {RecipeKind::Queue, "/pins/"},
-    {RecipeKind::Queue, "/limit"},
-    {RecipeKind::Configuration, "/state/history", RecipeRole::Record, R"("last")"},
-    {RecipeKind::Configuration, "/versions/"},
-    {RecipeKind::Placement, "/view/definition", RecipeRole::Record, R"("partitions")"},
-    {RecipeKind::Placement, kHolders},
-    {RecipeKind::Placement, "/control/owners/"},
-    {RecipeKind::Placement, "/control/members/"},
-    {RecipeKind::Placement, "/control/preferences/"},
-    {RecipeKind::Placement, "/control/weights/"},
-    {RecipeKind::Placement, "/control/drains/"},
+    {RecipeKind::Queue, inventory::queue::kTasks, RecipeRole::Record, R"("state")"},
+    {RecipeKind::Queue, inventory::queue::kSchedules, RecipeRole::Record, R"("when")"},
+    {RecipeKind::Queue, inventory::queue::kWorkers, RecipeRole::Record, R"("capacity")"},
+    {RecipeKind::Queue, inventory::queue::kData},
+    {RecipeKind::Queue, inventory::queue::kResults},
+    {RecipeKind::Queue, inventory::queue::kPins},
+    {RecipeKind::Queue, inventory::queue::kLimit},
+    {RecipeKind::Configuration, inventory::configuration::kHistory, RecipeRole::Record, R"("last")"},
+    {RecipeKind::Configuration, inventory::configuration::kVersions},
+    {RecipeKind::Placement, inventory::placement::kDefinition, RecipeRole::Record, R"("partitions")"},
+    {RecipeKind::Placement, inventory::placement::kHolders},
+    {RecipeKind::Placement, inventory::placement::kOwners},
+    {RecipeKind::Placement, inventory::placement::kMembers},
+    {RecipeKind::Placement, inventory::placement::kPreferences},
+    {RecipeKind::Placement, inventory::placement::kWeights},
+    {RecipeKind::Placement, inventory::placement::kDrains},
 };
 
 constexpr size_t kMostDeletions = 64;  // the newest ones count
@@ -56,7 +55,7 @@ std::vector<std::string_view> keys_of_part(const store::Past& past, std::string_
 // a worker. The text is searched and not parsed, because this test runs for each key of a recipe.
 bool is_record(const store::Version& version, const RecipePart& part) {
   constexpr std::string_view kFormatField = R"("format")";
-  if (part.path == kWorkers && version.lease == store::LeaseId(0)) return false;
+  if (part.path == inventory::queue::kWorkers && version.lease == store::LeaseId(0)) return false;
   const std::string_view text = version.value.view();
   const size_t field = text.find(kFormatField);
   if (field == std::string_view::npos || !text.contains(part.field)) return false;
@@ -147,7 +146,8 @@ RecipeMemo find_deletions(const store::Past& past, const RecipeKey& recipe, Revi
   }
   // A placement that was deleted key by key would come back without the epochs of its partitions.
   const auto was_lost_before = [&](const PartLife& life) {
-    return life.part->path == kHolders && life.deleted < last && !std::ranges::binary_search(whole, life.deleted);
+    return life.part->path == inventory::placement::kHolders && life.deleted < last &&
+           !std::ranges::binary_search(whole, life.deleted);
   };
   if (std::ranges::binary_search(whole, last) && std::ranges::none_of(lives, was_lost_before)) memo.deletions = {last};
   return memo;

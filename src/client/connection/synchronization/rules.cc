@@ -1,4 +1,5 @@
 #include "client/connection/synchronization/rules.h"
+#include "services/inventory/recipe_keys.h"
 
 #include <algorithm>
 #include <cstdint>
@@ -64,21 +65,23 @@ Verdict judge_arrival(size_t count, const KeyValue& own, Ahead ahead) {
 }
 
 KeyFamily shared_mutex_family(const std::string& name) {
-  return {.name = name, .prefix = name + "/shared-mutex.v1/", .description = "a shared mutex"};
+  return {.name = name,
+          .prefix = name + std::string(inventory::synchronization::kSharedMutex),
+          .description = "a shared mutex"};
 }
 
 }  // namespace
 
 QueueRule exclusive_rule(const std::string& name) {
   QueueRule rule = rule_of(shared_mutex_family(name), name + " is locked", &judge_lock);
-  rule.stem += "exclusive/";
+  rule.stem += inventory::synchronization::kExclusive;
   return rule;
 }
 
 QueueRule shared_rule(const std::string& name) {
   QueueRule rule = rule_of(shared_mutex_family(name), name + " is locked or awaited exclusively", &judge_lock);
-  rule.stem += "shared/";
-  rule.rivals += "exclusive/";
+  rule.stem += inventory::synchronization::kShared;
+  rule.rivals += inventory::synchronization::kExclusive;
   return rule;
 }
 
@@ -88,7 +91,7 @@ Result<QueueRule> semaphore_rule(const std::string& name, size_t permits) {
                  fmt::format("the semaphore {} has {} permits: choose 1 to {}", name, permits, kMostPermits)};
   }
   const KeyFamily family{.name = name,
-                         .prefix = fmt::format("{}/semaphore.v1.{}/", name, permits),
+                         .prefix = fmt::format("{}{}{}/", name, inventory::synchronization::kSemaphore, permits),
                          .description = fmt::format("a semaphore with the limit {}", permits)};
   QueueRule rule = rule_of(family, fmt::format("all permits of {} are taken", name),
                            [prefix = family.prefix, permits](const KeyValue& own, Ahead ahead) {
@@ -100,7 +103,7 @@ Result<QueueRule> semaphore_rule(const std::string& name, size_t permits) {
 }
 
 KeyFamily barrier_family(const std::string& name) {
-  return {.name = name, .prefix = name + "/barrier.v1/", .description = "a barrier"};
+  return {.name = name, .prefix = name + std::string(inventory::synchronization::kBarrier), .description = "a barrier"};
 }
 
 QueueRule barrier_rule(const std::string& name) {
@@ -112,7 +115,7 @@ QueueRule barrier_rule(const std::string& name) {
 
 KeyFamily double_barrier_family(const std::string& name, size_t count) {
   return {.name = name,
-          .prefix = fmt::format("{}/double-barrier.v1.{}/", name, count),
+          .prefix = fmt::format("{}{}{}/", name, inventory::synchronization::kDoubleBarrier, count),
           .description = fmt::format("a double barrier with the count {}", count)};
 }
 
