@@ -130,14 +130,17 @@ def cost_of_page(page: Any, address: str, name: str, options: argparse.Namespace
     return ratios
 
 
-def core_share(page: Any, server: Any, etcd: Any, name: str | None, seconds: float) -> float:
+def core_share(page: Any, server: Any, etcd: Any, name: str | None, seconds: float, *, scraped: bool = False) -> float:
     """The server's CPU time for each second with the open page, or with none. Ten puts a second outdate its caches."""
     _servers.progress(f"CPU time of the server beside {name or 'no page'}")
     page.open(server.endpoint, name).sees(PAGES[name]) if name else page.driver.get("about:blank")
     started, before = time.monotonic(), _servers.cpu_seconds(server.pid)
     while time.monotonic() - started < seconds:
-        etcd.put(b"/written", b"")
-        time.sleep(0.1)
+        for _ in range(10):
+            etcd.put(b"/written", b"")
+            time.sleep(0.1)
+        if scraped:
+            consul_server.call(server.endpoint, "GET", "/metrics")
     return float((_servers.cpu_seconds(server.pid) - before) / (time.monotonic() - started))
 
 
@@ -164,6 +167,8 @@ def main() -> None:
         opened = [name for name in OPEN_PAGES if name in times]
         idle = core_share(page, server, etcd, None, options.open) if opened else 0.0
         shares = {name: core_share(page, server, etcd, name, options.open) - idle for name in opened}
+        if opened:
+            shares["a scrape each second"] = core_share(page, server, etcd, None, options.open, scraped=True) - idle
         ratios = {name: cost_of_page(page, server.endpoint, name, options) for name in opened if options.rounds > 0}
     _servers.progress("")
     if options.json:

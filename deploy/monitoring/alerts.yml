@@ -160,3 +160,39 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "the copy of the mirror {{ $labels.instance }} is more than a minute old"}
+      # Each member counts the same applications. A member without a leader is left out, because its data may be old.
+      - alert: WitanServiceDown
+        expr: max by (job) (witan_services_down{job=~"witan.*"} and on (job, instance) etcd_server_has_leader == 1) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations: {summary: "a service of {{ $labels.job }} has only critical instances"}
+      - alert: WitanInstancesFailing
+        expr: max by (job) (witan_failing{job=~"witan.*", kind="service"} and on (job, instance) etcd_server_has_leader == 1) > 0
+        for: 15m
+        labels: {severity: info}
+        annotations: {summary: "a service of {{ $labels.job }} has a critical instance"}
+      - alert: WitanQueueFailing
+        expr: max by (job) (witan_failing{job=~"witan.*", kind="queue"} and on (job, instance) etcd_server_has_leader == 1) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "a queue of {{ $labels.job }} has failed tasks, a failing schedule or no worker"}
+      - alert: WitanPartitionUnavailable
+        expr: max by (job) (witan_partitions_unavailable{job=~"witan.*"} and on (job, instance) etcd_server_has_leader == 1) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations: {summary: "a partition of a placement of {{ $labels.job }} is not served"}
+      - alert: WitanReplicasFailing
+        expr: max by (job) (witan_failing{job=~"witan.*", kind="placement"} and on (job, instance) etcd_server_has_leader == 1) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "a placement of {{ $labels.job }} has failed or missing replicas"}
+      - alert: WitanConfigurationBehind
+        expr: max by (job) (witan_failing{job=~"witan.*", kind="configuration"} and on (job, instance) etcd_server_has_leader == 1) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "a program of {{ $labels.job }} does not use its active configuration"}
+      - alert: WitanApplicationsUnchecked
+        expr: max by (job) (witan_survey_incomplete{job=~"witan.*"} and on (job, instance) etcd_server_has_leader == 1) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.job }} has too many queues, placements or configurations to check them all"}

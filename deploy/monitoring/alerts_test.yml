@@ -319,6 +319,90 @@ tests:
             exp_annotations: {summary: "the copy of the mirror n1 is more than a minute old"}
   - interval: 1m
     input_series:
+      - series: 'witan_services_down{job="witan", instance="n1"}'
+        values: 1x30
+      - series: 'etcd_server_has_leader{job="witan", instance="n1"}'
+        values: 1x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanServiceDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: witan}
+            exp_annotations: {summary: "a service of witan has only critical instances"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_failing{job="witan", instance="n1", kind="service"}'
+        values: 1x30
+      - series: 'etcd_server_has_leader{job="witan", instance="n1"}'
+        values: 1x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanInstancesFailing
+        exp_alerts:
+          - exp_labels: {severity: info, job: witan}
+            exp_annotations: {summary: "a service of witan has a critical instance"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_failing{job="witan", instance="n1", kind="queue"}'
+        values: 1x30
+      - series: 'etcd_server_has_leader{job="witan", instance="n1"}'
+        values: 1x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanQueueFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan}
+            exp_annotations: {summary: "a queue of witan has failed tasks, a failing schedule or no worker"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_partitions_unavailable{job="witan", instance="n1"}'
+        values: 1x30
+      - series: 'etcd_server_has_leader{job="witan", instance="n1"}'
+        values: 1x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanPartitionUnavailable
+        exp_alerts:
+          - exp_labels: {severity: critical, job: witan}
+            exp_annotations: {summary: "a partition of a placement of witan is not served"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_failing{job="witan", instance="n1", kind="placement"}'
+        values: 1x30
+      - series: 'etcd_server_has_leader{job="witan", instance="n1"}'
+        values: 1x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanReplicasFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan}
+            exp_annotations: {summary: "a placement of witan has failed or missing replicas"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_failing{job="witan", instance="n1", kind="configuration"}'
+        values: 1x30
+      - series: 'etcd_server_has_leader{job="witan", instance="n1"}'
+        values: 1x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanConfigurationBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan}
+            exp_annotations: {summary: "a program of witan does not use its active configuration"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_survey_incomplete{job="witan", instance="n1"}'
+        values: 1x30
+      - series: 'etcd_server_has_leader{job="witan", instance="n1"}'
+        values: 1x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanApplicationsUnchecked
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan}
+            exp_annotations: {summary: "witan has too many queues, placements or configurations to check them all"}
+  - interval: 1m
+    input_series:
       - series: 'up{job="witan", instance="n1"}'
         values: 1x30
       - series: 'up{job="witan", instance="n2"}'
@@ -387,5 +471,19 @@ tests:
         values: 0x30
       - series: 'witan_backup_age_seconds{job="witan", instance="n1"}'
         values: 5x30
+      - series: 'witan_services_down{job="witan", instance="n1"}'
+        values: 0x30
+      - series: 'witan_failing{job="witan", instance="n1", kind="service"}'
+        values: 0x30
+      - series: 'witan_failing{job="witan", instance="n1", kind="queue"}'
+        values: 0x30
+      - series: 'witan_partitions_unavailable{job="witan", instance="n1"}'
+        values: 0x30
+      - series: 'witan_failing{job="witan", instance="n1", kind="placement"}'
+        values: 0x30
+      - series: 'witan_failing{job="witan", instance="n1", kind="configuration"}'
+        values: 0x30
+      - series: 'witan_survey_incomplete{job="witan", instance="n1"}'
+        values: 0x30
     promql_expr_test:
       - {expr: "count_over_time(ALERTS[28m])", eval_time: 28m, exp_samples: []}

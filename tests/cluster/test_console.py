@@ -16,6 +16,7 @@ import access
 import certificates
 import client
 import consul_server
+import failing_applications
 import harness
 import library_package
 import placements
@@ -515,3 +516,33 @@ def test_nodes_and_access_have_filters_and_links(page, tmp_path):
         picture(page, "tokens")
         page.click("team").sees(f'{MARKUP} key_prefix "team/"')
         picture(page, "policies")
+
+
+def test_first_page_names_failing_applications_until_they_are_repaired(page, tmp_path):
+    with failing_applications.started(tmp_path) as server:
+        page.open(server.endpoint).sees("Healthy").sees(
+            "Service pay: 1 of 1 instance critical",
+            "Service web: 1 of 2 instances critical",
+            "Queue /shop/Mail: 1 failed task",
+            "Placement /shop/db: 1 partition without a primary, 1 failed replica",
+            "Configuration /shop/limits: 1 follower without the active version",
+            within=".attention.warn",
+        )
+        assert "api" not in page.text(".attention")
+        picture(page, "failing")
+        page.click("/shop/Mail").sees("welcome").click("Tasks").sees("/shop/Mail 1 failed task 1 0 0 0 1 0 0")
+        page.click("Placements").sees("1 missing replica").click("Cluster").sees("need attention")
+        server.repair()
+        page.sees("No service, queue, placement or configuration", within=".attention.good")
+        page.click("Configurations").sees("/shop/limits ok 2 1 0")
+
+
+def test_first_page_says_what_it_has_not_checked_or_shown(page, make_cluster):
+    cluster = make_cluster(1, start=False)
+    cluster[0].consul_listen = "off"
+    server = cluster.start()[0]
+    page.open(server.endpoint).sees("Services are not checked: ", within=".attention.plain")
+    with client.Client(server.endpoint) as etcd:
+        for number in range(9):
+            etcd.put(f"{MARKUP}{number}/state/tasks/a".encode(), b'{"format":1,"state":"waiting"}')
+    page.sees(f"{MARKUP}7: 1 task without a worker").click("More queues fail").sees(f"{MARKUP}8")

@@ -1,9 +1,10 @@
-// The page Cluster: the verdict of `witan status`, the members, and charts.
+// The page Cluster: the verdict of `witan status`, the failing applications, the members, and charts.
 import { call } from "../api";
 import { visible } from "../bytes";
 import { counted, duration, number, size } from "../format";
 import { useLive } from "../live";
 import { Badge, Loaded, Table, type Tone } from "../parts";
+import { Attention } from "./attention";
 import { Charts, type Histograms, type Sample } from "./charts";
 
 interface Member {
@@ -150,6 +151,7 @@ export function ClusterPage(): JSX.Element {
         {(cluster) => (
           <>
             <Verdict {...cluster} />
+            <Attention />
             <Table columns={["Member", "Role", "Address", "#Entries behind", "#Data", "#Clock", "Version", "#Level"]}>
               {cluster.status.members.map((member) => (
                 <MemberRow key={member.id} member={member} isSelf={member.id === cluster.self} />

@@ -2,13 +2,13 @@
 import type { ReactNode } from "react";
 import { call } from "../api";
 import { type Bytes, show } from "../bytes";
-import { duration } from "../format";
+import { duration, number } from "../format";
 import { useLive } from "../live";
-import { Empty, Filter, Loaded, Notice, Table } from "../parts";
+import { Badge, Empty, Filter, Loaded, Notice, Table } from "../parts";
 import { go, href, type Query } from "../route";
 import type { Holders } from "./holders";
 
-interface Survey<T> {
+export interface Survey<T> {
   found: T[];
   holders: Holders;
   more?: boolean;
@@ -60,18 +60,49 @@ export function Recipes<T>(
   );
 }
 
-/** Links to the page of each name. */
+/** A queue, placement or configuration, with the figures and problems that `witan list` prints, too. */
+export interface RecipeState {
+  name: string;
+  recipe: "queue" | "placement" | "configuration";
+  figures: Record<string, number>;
+  problems: string[];
+}
+
+const PAGE_OF_KIND = { queue: "tasks", placement: "placements", configuration: "configurations" };
+
+export const RecipeLink = ({ of }: { of: RecipeState }): JSX.Element => (
+  <a className="code" href={href(PAGE_OF_KIND[of.recipe], { name: atob(of.name) })}>
+    {show(atob(of.name))}
+  </a>
+);
+
+/** All recipes of a kind have the same figures. */
+const figureColumns = (one?: RecipeState): string[] =>
+  Object.keys(one?.figures ?? {}).map((name) => `#${name.charAt(0).toUpperCase()}${name.slice(1)}`);
+
+/** The state of each recipe, and a link to its page. */
 export const Names = (props: Listing): JSX.Element => (
-  <Recipes<{ name: string }> {...props}>
+  <Recipes<RecipeState> {...props}>
     {(found) => (
-      <Table columns={["Name"]}>
-        {found.map(({ name }) => (
-          <tr key={name}>
+      <Table columns={["Name", "State", ...figureColumns(found[0])]}>
+        {found.map((recipe) => (
+          <tr key={recipe.name}>
             <td>
-              <a className="code" href={href(props.page, { name: atob(name) })}>
-                {show(atob(name))}
-              </a>
+              <RecipeLink of={recipe} />
             </td>
+            <td>
+              {recipe.problems.length === 0 && <Badge tone="good">ok</Badge>}
+              {recipe.problems.map((problem) => (
+                <div key={problem}>
+                  <Badge tone="bad">{problem}</Badge>
+                </div>
+              ))}
+            </td>
+            {Object.entries(recipe.figures).map(([name, value]) => (
+              <td key={name} className="n">
+                {number(value)}
+              </td>
+            ))}
           </tr>
         ))}
       </Table>

@@ -9,7 +9,7 @@ add_custom_command(
   COMMAND "${CMAKE_COMMAND}" -E env "NODE_PATH=${WITAN_NODE_PATH}" "${WITAN_ESBUILD}" main.tsx --bundle --minify
           --jsx=automatic --target=es2020 --legal-comments=eof --log-level=warning "--outdir=${bundle}"
   WORKING_DIRECTORY "${web}"
-  DEPENDS ${web_sources}
+  DEPENDS ${web_sources} "${PROJECT_SOURCE_DIR}/src/services/inventory/recipe_keys.json"
   COMMENT "esbuild web/main.tsx"
   VERBATIM)
 set(embedded "${web}/index.html" "${web}/icon.svg" "${bundle}/main.js" "${bundle}/main.css")
@@ -23,11 +23,12 @@ witan_module(
   NAME api/console
   SOURCES access.cc browser.cc call.cc catalog.cc cluster.cc console.cc entry_rules.cc holders.cc key_reads.cc
           key_writes.cc mesh.cc recipes.cc report.cc session_end.cc sessions.cc survey.cc walk.cc deleted_keys.cc
+          application_metrics.cc
   HEADERS browser.h call.h cluster.h console.h entry_rules.h holders.h options.h report.h survey.h walk.h
-          testing/test_console.h
-  TESTS console_test.cc
+          testing/test_console.h application_metrics.h
+  TESTS console_test.cc application_metrics_test.cc
   DEPS foundation/base foundation/env core/auth core/store foundation/wire services/status services/registry
-       services/mesh core/serving services/discovery foundation/http services/undo
+       services/mesh core/serving services/discovery foundation/http services/undo services/inventory
   TEST_DEPS foundation/env/testing
   TEST_LIBS witan_fake_client
   LIBS witan_console_files absl::strings)

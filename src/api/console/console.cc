@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/console/application_metrics.h"
 #include "api/console/browser.h"
 #include "api/console/call.h"
 #include "api/console/cluster.h"
@@ -268,6 +269,7 @@ class Console::Impl final : private node::ChangeListener {
   Cluster cluster_;
   Surveyor surveyor_;
   Context context_;
+  ApplicationMetrics applications_{context_};
   size_t calls_ = 0;  // in progress
   bool listens_ = false;
 };
@@ -283,6 +285,8 @@ void Console::serve(const api::PageRequest& request, Function<void(api::PageResp
 }
 
 void Console::report(Function<void(Blob)> done) { make_report(impl_->context_, std::move(done)); }
+
+void Console::measure(env::MetricPage& page) { impl_->applications_.measure(page); }
 
 void Console::stop(Task done) { impl_->context_.loop.post(std::move(done)); }
 

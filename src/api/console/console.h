@@ -11,7 +11,7 @@
 
 namespace witan::console {
 
-// All methods run on `loop`. The console has no port of its own, and does no work while no page is open.
+// All methods run on `loop`. The console has no port of its own, and works only for open pages and for scrapes.
 class Console final : public api::FrontEnd {
  public:
   // `loop` and `client` must outlive the console.
@@ -27,7 +27,7 @@ class Console final : public api::FrontEnd {
 
   void accept(std::unique_ptr<env::Connection> /*connection*/) override {}
   void stop(Task done) override;
-  void measure(env::MetricPage& /*page*/) override {}
+  void measure(env::MetricPage& page) override;
 
  private:
   class Impl;

@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include <absl/strings/ascii.h>
+
 #include "api/console/call.h"
 #include "api/console/holders.h"
 #include "api/console/survey.h"
@@ -23,24 +25,16 @@ constexpr size_t kListedBytes = size_t{2} << 20;
 
 using Form = Survey::Form;
 
-// etcd's locks and elections and the library's groups have the same keys. Only their values differ.
-std::string_view kind_of(Form form, const Survey::Line& line) {
-  const auto all = [&](auto test) {
-    return std::ranges::all_of(line.keys,
-                               [&](const store::KeyVersion& key) { return test(key.version->value.view()); });
-  };
-  switch (form) {
-    case Form::SharedLock: return "shared lock";
-    case Form::Semaphore: return "semaphore";
-    case Form::Barrier: return "barrier";
-    case Form::DoubleBarrier: return "double barrier";
-    case Form::Sequence: return "zookeeper";
-    case Form::Party: return "party";
-    case Form::Entry: return "consul";
-    case Form::Leases: break;
-  }
-  if (all([](std::string_view value) { return value.contains('\n'); })) return "group";
-  return all([](std::string_view value) { return value.empty(); }) ? "lock" : "election";
+inventory::LockKind kind_of(Form form, const Survey::Line& line) {
+  inventory::LockKind kind(form);
+  for (const store::KeyVersion& key : line.keys) kind.add_value(key.version->value.view());
+  return kind;
+}
+
+void write_state(wire::JsonWriter& out, const inventory::Summary& summary) {
+  out.field("problems", summary.problems).key("figures").open('{');
+  for (const auto& [name, value] : summary.figures) out.field(name, value);
+  out.close('}');
 }
 
 // Adds the holders and waiters to `sessions`. Returns the bytes of the written keys.
@@ -79,30 +73,41 @@ struct Candidate {
   const std::string* name = nullptr;
   std::string_view folder;  // below the name, with the keys that the visitor must be able to read
   Form form = Form::Leases;
-  const Survey::Line* line = nullptr;  // null for queues, placements and configurations
+  const Survey::Line* line = nullptr;             // of a lock or group
+  const inventory::RecipeState* state = nullptr;  // of a queue, placement or configuration
+  std::string_view kind{};
 
   store::KeyRange keys() const {
     return folder.empty() ? store::KeyRange::single(*name) : discovery::prefix_range(*name + std::string(folder));
   }
 };
 
+// `kind` is "failing" for the queues, placements and configurations that have a problem. Such recipes also come first
+// in the list of their own kind, because a list is cut after kListedNames.
 std::vector<Candidate> candidates_of(const Survey& survey, std::string_view kind, const std::string& filter) {
+  const std::string wanted = absl::AsciiStrToLower(filter);
+  const auto matches = [&](const std::string& name) { return absl::AsciiStrToLower(name).contains(wanted); };
   std::vector<Candidate> found;
-  const auto add_names = [&](const auto& names, std::string_view folder) {
-    for (const std::string& name : names) {
-      if (name.contains(filter)) found.push_back({&name, folder});
+  if (kind == "locks" || kind == "groups") {
+    for (const auto& [id, line] : survey.lines) {
+      const auto& [name, form] = id;
+      const inventory::LockKind lock = kind_of(form, line);
+      if (line.keys.empty() || !matches(name) || lock.is_group() != (kind == "groups")) continue;
+      found.push_back({&name, form == Form::Entry ? "" : "/", form, &line, nullptr, lock.name()});
     }
-  };
-  if (kind == "queues") add_names(survey.queues, "/state/");
-  if (kind == "placements") add_names(survey.placements, "/view/");
-  if (kind == "configurations") add_names(survey.configurations, "/state/");
-  if (kind != "locks" && kind != "groups") return found;
-  for (const auto& [id, line] : survey.lines) {
-    const auto& [name, form] = id;
-    const bool is_group = form == Form::Party || kind_of(form, line) == "group";
-    if (line.keys.empty() || !name.contains(filter) || is_group != (kind == "groups")) continue;
-    found.push_back({&name, form == Form::Entry ? "" : "/", form, &line});
+    return found;
   }
+  std::vector<Candidate> healthy;
+  for (const auto& [recipe_kind, recipes] : survey.recipes) {
+    const std::string_view singular = name_of(recipe_kind);
+    if (kind != "failing" && !kind.starts_with(singular)) continue;
+    for (const auto& [name, state] : recipes) {
+      if (!matches(name)) continue;
+      std::vector<Candidate>& list = state->summary().problems.empty() ? healthy : found;
+      list.push_back({.name = &name, .folder = state_folder(recipe_kind), .state = state.get(), .kind = singular});
+    }
+  }
+  if (kind != "failing") found.insert(found.end(), healthy.begin(), healthy.end());
   return found;
 }
 
@@ -131,11 +136,9 @@ struct Listing {
   void write(const Candidate& one) {
     ++written;
     bytes += one.name->size();
-    call->out.open('{').field("name", base64_of(*one.name));
-    if (one.line != nullptr) {
-      call->out.field("kind", kind_of(one.form, *one.line));
-      bytes += write_line(*call, one.form, *one.line, sessions);
-    }
+    call->out.open('{').field("name", base64_of(*one.name)).field(one.line != nullptr ? "kind" : "recipe", one.kind);
+    if (one.line != nullptr) bytes += write_line(*call, one.form, *one.line, sessions);
+    if (one.state != nullptr) write_state(call->out, one.state->summary());
     call->out.close('}');
   }
 };
@@ -167,7 +170,7 @@ void continue_listing(const std::shared_ptr<Listing>& listing) {
 }  // namespace
 
 Result<> list_recipes(const CallPtr& call) {
-  constexpr std::string_view kKinds[] = {"locks", "groups", "queues", "placements", "configurations"};
+  constexpr std::string_view kKinds[] = {"locks", "groups", "queues", "placements", "configurations", "failing"};
   const std::string kind = call->in("kind").text();
   const std::string filter = TRY(bytes_of(call->in("filter")));
   TRY(call->document.check());

@@ -1,39 +1,34 @@
 #include "api/console/survey.h"
 
 #include <algorithm>
-#include <charconv>
+#include <optional>
 
 #include "api/console/walk.h"
 #include "core/serving/member_keys.h"
 #include "foundation/env/activity.h"
 #include "services/discovery/rows.h"
+#include "services/inventory/recipe_keys.h"
 #include "services/registry/records.h"
 
 namespace witan::console {
 namespace {
 
-// Surveys take at most a fiftieth of the time of one core, so that an open page does not slow down the clients.
-constexpr int kPausesPerSurvey = 50;
 constexpr Duration kLongestPause = seconds(60);
 constexpr size_t kMaxPrefixes = 4096;
-
-// ZooKeeper appends ten digits to a sequential znode.
-bool is_sequential(std::string_view name) {
-  constexpr size_t kDigits = 10;
-  return name.size() >= kDigits &&
-         name.find_first_not_of("0123456789", name.size() - kDigits) == std::string_view::npos;
-}
+// Parsing this much JSON takes a few milliseconds, after which the loop serves its clients again.
+constexpr size_t kParsedBytesPerTurn = size_t{512} << 10;
 
 }  // namespace
 
-void Survey::add(const store::KeyVersion& key) {
+size_t Survey::add(const store::KeyVersion& key) {
   add_size(key);
   const std::string_view name = key.key;
   if (key.version->lease != store::LeaseId(0)) add_leased(key);
-  if (!name.starts_with(registry::kRoot)) return add_marker(name);
+  if (!name.starts_with(registry::kRoot)) return add_to_recipe(key);
   if (name.starts_with(api::kAttributes) && !discovery::decode_attributes(key.version->value).session.empty()) {
     join(name.substr(api::kAttributes.size()), Form::Entry, key);
   }
+  return 0;
 }
 
 bool Survey::has_room(size_t entries) {
@@ -41,6 +36,8 @@ bool Survey::has_room(size_t entries) {
   return entries < kMaxEntries;
 }
 
+// Keeps the largest prefixes in bounded memory: a full table drops its smaller half. Keys arrive in order, so most keys
+// have the prefix of the key before.
 void Survey::add_size(const store::KeyVersion& key) {
   const std::string_view prefix = env::prefix_of(key.key);
   if (last_prefix_ == nullptr || last_prefix_->first != prefix) {
@@ -58,20 +55,18 @@ void Survey::add_size(const store::KeyVersion& key) {
   last_prefix_->second.bytes += key.key.size() + key.version->value.size();
 }
 
-void Survey::add_marker(std::string_view key) {
-  constexpr std::string_view kState = "/state/";
-  constexpr std::string_view kDefinition = "/view/definition";
-  const auto note = [&](auto& names, size_t size) {
-    if (!names.contains(key.substr(0, size)) && has_room(names.size())) names.emplace(key.substr(0, size));
-  };
-  if (key.ends_with(kDefinition)) note(placements, key.size() - kDefinition.size());
-  for (size_t at = key.find(kState); at != std::string_view::npos; at = key.find(kState, at + 1)) {
-    const std::string_view rest = key.substr(at + kState.size());
-    if (rest.starts_with("tasks/") || rest.starts_with("workers/") || rest.starts_with("schedules/")) {
-      return note(queues, at);
-    }
-    if (rest == "history" || rest == "offer" || rest.starts_with("reports/")) return note(configurations, at);
+size_t Survey::add_to_recipe(const store::KeyVersion& key) {
+  const std::optional<inventory::RecipeKey> part = inventory::recipe_key_of(key.key);
+  if (!part) return 0;
+  Recipes& of_kind = recipes[part->kind];
+  auto recipe = of_kind.find(part->name);
+  if (recipe == of_kind.end()) {
+    if (!inventory::RecipeState::proves_existence(*part) || !has_room(of_kind.size())) return 0;
+    recipe = of_kind.emplace(part->name, inventory::RecipeState::make(part->kind)).first;
   }
+  const store::Version& version = *key.version;
+  recipe->second->add(*part, {version.value.view(), version.create_revision.value, version.lease != store::LeaseId(0)});
+  return version.value.size();
 }
 
 Survey::Line* Survey::line_of(std::string_view name, Form form) {
@@ -92,46 +87,13 @@ void Survey::add_leased(const store::KeyVersion& key) {
     if (Owned& owned = leases[id]; owned.keys++ == 0) owned.first = key.key;
   }
   const std::string_view name = key.key;
-  const size_t slash = name.rfind('/');
-  if (name.starts_with(registry::kRoot) || slash == std::string_view::npos) return;
-  if (const size_t group = name.find(".~v1/"); group != std::string_view::npos) {
-    Line* const line =
-        name.substr(group).starts_with(".~v1/id/") ? line_of(name.substr(0, group), Form::Leases) : nullptr;
-    if (line != nullptr) line->ids.push_back(key);
-    return;
-  }
-  // These keys of queues, placements and configurations end with a lease, too.
-  if (name.contains("/state/workers/") || name.contains("/state/assigned/") || name.contains("/view/live/") ||
-      name.contains("/state/reports/") || name.substr(0, slash).ends_with("/versions")) {
-    return;
-  }
-  const std::string_view folder = name.substr(0, slash);
-  const std::string_view last = name.substr(slash + 1);
-  const std::string lease = lease_text(key.version->lease);
-  if (last == lease) return join(folder, Form::Leases, key);
-  if (last.starts_with(lease + '-') && add_to_family(folder, key)) return;
-  // kazoo begins its names with 32 random digits, the last of which may look like a sequence number.
-  constexpr size_t kRandomDigits = 32;
-  const bool is_of_kazoo = std::min(last.find_first_not_of("0123456789abcdef"), last.size()) >= kRandomDigits;
-  if (is_sequential(last.substr(is_of_kazoo ? kRandomDigits : 0))) return join(folder, Form::Sequence, key);
-  if (is_of_kazoo) join(folder, Form::Party, key);
-}
-
-// docs/internals/formats/synchronization.md
-bool Survey::add_to_family(std::string_view folder, const store::KeyVersion& key) {
-  constexpr std::pair<std::string_view, Form> kFamilies[] = {{"/shared-mutex.v1/", Form::SharedLock},
-                                                             {"/semaphore.v1.", Form::Semaphore},
-                                                             {"/double-barrier.v1.", Form::DoubleBarrier},
-                                                             {"/barrier.v1", Form::Barrier}};
-  for (const auto& [family, form] : kFamilies) {
-    const size_t at = folder.rfind(family);
-    if (at == std::string_view::npos) continue;
-    uint64_t limit = 0;
-    std::from_chars(folder.data() + at + family.size(), folder.data() + folder.size(), limit);
-    join(folder.substr(0, at), form, key, limit);
-    return true;
-  }
-  return false;
+  if (name.starts_with(registry::kRoot)) return;
+  if (const auto lock = inventory::lock_key_of(name, id)) return join(lock->name, lock->form, key, lock->limit);
+  // A group with messages stores the id of each member in a second key.
+  namespace paths = inventory::messaging;
+  const size_t group = name.find(paths::kRoot);
+  if (group == std::string_view::npos || !name.substr(group + paths::kRoot.size()).starts_with(paths::kIds)) return;
+  if (Line* const line = line_of(name.substr(0, group), Form::Leases)) line->ids.push_back(key);
 }
 
 void Surveyor::get(Context& context, Done done) {
@@ -141,22 +103,32 @@ void Surveyor::get(Context& context, Done done) {
   next_ = std::make_unique<Survey>();
   next_->begun = context.loop.now();
   next_->revision = context.client.revision();
-  const auto visit = [this](const store::KeyVersion& key, std::string& /*from*/) {
-    next_->add(key);
+  read_from(context, store::KeyRange::all().begin);
+}
+
+// Most values are never read, so walk() must not count their bytes. The survey ends a walk itself when it has parsed
+// enough, and continues with another walk, whose first keys arrive in a later turn.
+void Surveyor::read_from(Context& context, std::string first_key) {
+  auto visit = [this, parsed = size_t{0}](const store::KeyVersion& key, std::string& /*from*/) mutable {
+    if (parsed > kParsedBytesPerTurn) return false;
+    parsed += next_->add(key);
     return true;
   };
-  const auto walked = [this, &context](const Result<std::optional<std::string>>& rest) {
-    finish(context, rest ? Result<>() : std::unexpected(rest.error()));
+  const auto walked = [this, &context](const Result<std::optional<std::string>>& ended) {
+    if (!ended) return finish(context, std::unexpected(ended.error()));
+    const std::optional<std::string>& next_key = *ended;
+    next_key ? read_from(context, *next_key) : finish(context, {});
   };
   walk(context,
        {.subject = std::string(auth::kMemberSubject),
         .rights = std::make_shared<const auth::Rights>(auth::Rights::root())},
-       {store::KeyRange::all(), kLargeSlice, visit, walked, false});
+       {{std::move(first_key), ""}, kLargeSlice, visit, walked, false});
 }
 
 void Surveyor::finish(Context& context, const Result<>& result) {
   const Instant now = context.loop.now();
-  const Duration pause = std::min(kPausesPerSurvey * (now - next_->begun), kLongestPause);
+  next_->took = now - next_->begun;
+  const Duration pause = std::min(kPausesPerSurvey * next_->took, kLongestPause);
   next_->due = now + pause;
   last_ = std::move(next_);
   if (!result) last_.reset();

@@ -1,12 +1,11 @@
 // Survey: the locks, groups, queues and large prefixes of the whole tree. The store has no index of them, so a survey
-// reads all keys, and recognizes a recipe by the form of its keys (docs/internals/formats/).
+// reads all keys, and recognizes a recipe by the form of its keys (services/inventory/key_forms.h).
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -16,6 +15,8 @@
 
 #include "api/console/call.h"
 #include "foundation/env/timer.h"
+#include "services/inventory/key_forms.h"
+#include "services/inventory/recipe_state.h"
 
 namespace witan::console {
 
@@ -24,7 +25,8 @@ class Survey {
   // Names of recipes, and leases. Further ones are left out, so that the memory is bounded.
   static constexpr size_t kMaxEntries = 200'000;
 
-  enum class Form : uint8_t { Leases, SharedLock, Semaphore, Barrier, DoubleBarrier, Sequence, Party, Entry };
+  using Form = inventory::LockForm;
+  using Recipes = std::map<std::string, std::unique_ptr<inventory::RecipeState>, std::less<>>;  // by name
   // The keys that hold or wait for one lock, or the members of one group.
   struct Line {
     std::vector<store::KeyVersion> keys;
@@ -40,25 +42,23 @@ class Survey {
     Blob first;
   };
 
-  // Keys must be added in their order.
-  void add(const store::KeyVersion& key);
+  // Keys must be added in their order. Returns the bytes of the value that were parsed.
+  size_t add(const store::KeyVersion& key);
 
   std::map<std::pair<std::string, Form>, Line> lines;  // by name, without a final '/'
-  std::set<std::string, std::less<>> queues;
-  std::set<std::string, std::less<>> placements;
-  std::set<std::string, std::less<>> configurations;
+  std::map<inventory::RecipeKind, Recipes> recipes;
   std::map<std::string, Size, std::less<>> prefixes;  // see env::prefix_of(); small ones may be missing
   absl::flat_hash_map<int64_t, Owned> leases;
   bool incomplete = false;  // kMaxEntries was reached
   Instant begun;
+  Duration took{};
   Instant due;               // the next survey is not made before
   store::Revision revision;  // no key was read before it
 
  private:
   void add_size(const store::KeyVersion& key);
-  void add_marker(std::string_view key);
+  size_t add_to_recipe(const store::KeyVersion& key);
   void add_leased(const store::KeyVersion& key);
-  bool add_to_family(std::string_view folder, const store::KeyVersion& key);
   // Null if there are too many.
   Line* line_of(std::string_view name, Form form);
   void join(std::string_view name, Form form, const store::KeyVersion& key, uint64_t limit = 0);
@@ -69,7 +69,10 @@ class Survey {
 
 using SurveyPtr = std::shared_ptr<const Survey>;
 
-// Makes a survey when a page needs one, and shares it among the pages.
+// Surveys take at most a fiftieth of the time of one core, so that they do not slow down the clients.
+inline constexpr int kPausesPerSurvey = 50;
+
+// Makes a survey when a page or the metrics need one, and shares it among them.
 class Surveyor {
  public:
   using Done = Function<void(const Result<SurveyPtr>&)>;
@@ -79,6 +82,7 @@ class Surveyor {
   void get(Context& context, Done done);
 
  private:
+  void read_from(Context& context, std::string first_key);
   void finish(Context& context, const Result<>& result);
 
   SurveyPtr last_;
