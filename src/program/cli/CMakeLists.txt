@@ -14,6 +14,6 @@ witan_module(
   DEPS foundation/base foundation/env foundation/wire foundation/proto services/status services/registry foundation/os
        client/library foundation/http program/settings
   LIBS absl::strings absl::time
-  PARTS access cluster import mesh operators recovery setup ../../recipes/configuration/commands
+  PARTS access cluster import inventory mesh operators recovery setup ../../recipes/configuration/commands
          ../../recipes/messaging/commands ../../recipes/mirror/commands
         ../../recipes/placement/commands ../../recipes/tasks/commands)

@@ -116,7 +116,9 @@ Result<Duration> read_duration(std::string_view flag, const std::string& text, D
 CLI::App& command_group(CLI::App& family, const std::string& name) {
   const auto found = family.get_subcommands([&](const CLI::App* part) { return part->get_name() == name; });
   if (!found.empty()) return *found.front();
-  return *family.add_subcommand(name, fmt::format("Add, show, change and delete {}s", name))->require_subcommand(1);
+  const std::string summary = name == "trial" ? "Find out which requests access control would deny"
+                                              : fmt::format("Add, show, change and delete {}s", name);
+  return *family.add_subcommand(name, summary)->require_subcommand(1);
 }
 
 }  // namespace
