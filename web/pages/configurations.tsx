@@ -4,8 +4,11 @@ import { asFields, asList, asNumber, asText, type Bytes, type Fields, quoted, re
 import { counted, number, size, time } from "../format";
 import { useLive } from "../live";
 import { Badge, Empty, KeyLink, Loaded, Notice, Table, type Tone } from "../parts";
+import { CONFIGURATION } from "../recipe_keys";
 import type { Query } from "../route";
+import { readKey } from "./key_history";
 import { Heading, Names } from "./recipes";
+import { TitledValue } from "./values";
 
 const ROWS = 200;
 const push = (name: Bytes): string => `witan config push ${quoted(name)} FILE`;
@@ -56,22 +59,29 @@ function Followers(props: { name: Bytes; reports: Key[]; active?: Fields; offer?
   );
 }
 
+const versionKey = (name: Bytes, { version }: Fields): Bytes =>
+  name + CONFIGURATION.versions + String(asNumber(version)).padStart(10, "0");
+
+function ActiveVersion({ name, of }: { name: Bytes; of: Fields }): JSX.Element {
+  const key = versionKey(name, of);
+  const live = useLive(key, async () => ({ stored: await readKey(key) }));
+  return <Loaded live={live}>{({ stored }) => stored && <TitledValue title="Active version" of={stored} />}</Loaded>;
+}
+
 const VersionLink = ({ name, of }: { name: Bytes; of: Fields }): JSX.Element => (
-  <KeyLink name={`${name}/versions/${String(asNumber(of.version)).padStart(10, "0")}`}>
-    {number(asNumber(of.version))}
-  </KeyLink>
+  <KeyLink name={versionKey(name, of)}>{number(asNumber(of.version))}</KeyLink>
 );
 
 function Configuration({ name, keys }: { name: Bytes; keys: Key[] }): JSX.Element {
-  const find = (part: string): Key | undefined => keys.find(({ key }) => key === `${name}/state/${part}`);
-  const versions = asList(recordOf(find("history")?.value ?? "")?.versions).map(asFields);
-  const offer = find("offer")?.lease ? recordOf(find("offer")?.value ?? "") : undefined;
+  const find = (part: string): Key | undefined => keys.find(({ key }) => key === name + part);
+  const versions = asList(recordOf(find(CONFIGURATION.history)?.value ?? "")?.versions).map(asFields);
+  const offer = find(CONFIGURATION.offer)?.lease ? recordOf(find(CONFIGURATION.offer)?.value ?? "") : undefined;
   const step = offer?.confirm
     ? "the canaries confirm it"
     : offer?.last_canary
       ? "the canaries try it"
       : "the followers check it";
-  const reports = keys.filter(({ key }) => key.startsWith(`${name}/state/reports/`));
+  const reports = keys.filter(({ key }) => key.startsWith(name + CONFIGURATION.reports));
   return (
     <>
       {offer && (
@@ -102,12 +112,13 @@ function Configuration({ name, keys }: { name: Bytes; keys: Key[] }): JSX.Elemen
       )}
       <h2>Followers</h2>
       <Followers name={name} reports={reports} active={versions[0]} offer={offer} />
+      {versions[0] && <ActiveVersion name={name} of={versions[0]} />}
     </>
   );
 }
 
 function ConfigurationPage({ name }: { name: Bytes }): JSX.Element {
-  const live = useLive(name, () => listKeys(`${name}/state/`));
+  const live = useLive(name, () => listKeys(name + CONFIGURATION.state));
   return (
     <>
       <Heading noun="Configuration" name={name} />

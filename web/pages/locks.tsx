@@ -3,6 +3,7 @@ import { type Key, keyOf, type RawKey } from "../api";
 import { show, utf8, visible } from "../bytes";
 import { counted, number, time } from "../format";
 import { Badge, KeyLink, Preview, Table } from "../parts";
+import { MESSAGING, SYNCHRONIZATION } from "../recipe_keys";
 import { href, type Query } from "../route";
 import { EndButton, type Holders, HolderText } from "./holders";
 import { Recipes } from "./recipes";
@@ -22,7 +23,9 @@ const KIND_NAMES: Record<string, string> = { zookeeper: "ZooKeeper", consul: "Co
 
 /** The read locks of Curator and kazoo have these marks. */
 const isShared = (line: Line, { key }: Key): boolean =>
-  (line.kind === "shared lock" ? /\/shared\/[^/]*$/ : /(__READ__|__rlock__|\/read-)\d{10}$/).test(key);
+  line.kind === "shared lock"
+    ? key.endsWith(`/${SYNCHRONIZATION.shared}`, key.lastIndexOf("/") + 1)
+    : /(__READ__|__rlock__|\/read-)\d{10}$/.test(key);
 
 function roleOf(line: Line, keys: Key[], place: number): string {
   const key = keys[place];
@@ -38,7 +41,7 @@ function roleOf(line: Line, keys: Key[], place: number): string {
 }
 
 const SessionLink = ({ id }: { id: string }): JSX.Element => (
-  <a className="code" href={href("sessions", { filter: utf8(id) })}>
+  <a className="code id" href={href("sessions", { filter: utf8(id) })}>
     {visible(id)}
   </a>
 );
@@ -134,7 +137,9 @@ export const LocksPage = ({ query }: { query: Query }): JSX.Element => (
 function Group({ line, holders }: { line: Line; holders: Holders }): JSX.Element {
   const name = atob(line.name);
   const keys = (line.keys ?? []).map(keyOf);
-  const ids = new Map(line.ids?.map((id) => [id.created, atob(id.key).slice(`${name}.~v1/id/`.length)]));
+  const ids = new Map(
+    line.ids?.map((id) => [id.created, atob(id.key).slice((name + MESSAGING.root + MESSAGING.ids).length)]),
+  );
   return (
     <section>
       <h2>
@@ -149,7 +154,9 @@ function Group({ line, holders }: { line: Line; holders: Holders }): JSX.Element
               <td>
                 <KeyLink name={key.key}>{show(ids.get(key.created) ?? key.key.slice(name.length + 1))}</KeyLink>
               </td>
-              <td className="code">{show(key.value.slice(0, Math.max(end, 0))) || "–"}</td>
+              <td>
+                <code className="id">{show(key.value.slice(0, Math.max(end, 0))) || "–"}</code>
+              </td>
               <td>
                 <Preview value={key.value.slice(end + 1)} size={key.size - end - 1} />
               </td>

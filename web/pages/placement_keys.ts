@@ -1,6 +1,7 @@
 // Reads the keys of a placement (docs/internals/formats/placement.md).
 import { type Key, listKeys } from "../api";
 import { asFields, asList, asNumber, asText, type Bytes, type Fields, recordOf, utf8 } from "../bytes";
+import { PLACEMENT } from "../recipe_keys";
 
 export interface Replica {
   state: string; // "error" after a failed transition
@@ -89,18 +90,20 @@ function dataOf(spec: Fields, holders: Stored[], owners: Stored[]): Map<number, 
 
 /** Returns undefined if there is no readable definition. */
 export async function readPlacement(name: Bytes): Promise<Placement | undefined> {
-  const lists = await Promise.all(["view", "control", "orders"].map((part) => listKeys(`${name}/${part}/`)));
+  const lists = await Promise.all(
+    [PLACEMENT.view, PLACEMENT.control, PLACEMENT.orders].map((part) => listKeys(name + part)),
+  );
   const keys = lists.flatMap((list) => list.keys);
   const below = (folder: string): Stored[] =>
     keys
-      .filter(({ key }) => key.startsWith(`${name}/${folder}/`))
+      .filter(({ key }) => key.startsWith(name + folder))
       .sort(newestFirst)
       .map((key) => ({
         key,
-        path: key.key.slice(name.length + folder.length + 2).split("/"),
+        path: key.key.slice(name.length + folder.length).split("/"),
         record: recordOf(key.value) ?? {},
       }));
-  const definition = keys.find(({ key }) => key === `${name}/view/definition`);
+  const definition = keys.find(({ key }) => key === name + PLACEMENT.definition);
   const spec = definition && recordOf(definition.value, [1, STRICT_FORMAT, EXTENDED_FORMAT]);
   if (!definition || !spec) return undefined;
   const states = asList(spec.states).map((state) => asText(asFields(state).name));
@@ -112,30 +115,30 @@ export async function readPlacement(name: Bytes): Promise<Placement | undefined>
     byId.set(id, found);
     return found;
   };
-  for (const { path, record } of below("control/members")) participant(path[0]).profile = record;
-  for (const { key, path, record } of below("view/live")) {
+  for (const { path, record } of below(PLACEMENT.members)) participant(path[0]).profile = record;
+  for (const { key, path, record } of below(PLACEMENT.live)) {
     Object.assign(participant(path[0]), { profile: record, incarnation: key.created });
   }
-  for (const { key, path } of below("control/drains")) participant(path[0]).drain = key;
+  for (const { key, path } of below(PLACEMENT.drains)) participant(path[0]).drain = key;
 
   const replicasOf = ([id = "", incarnation]: string[]): Map<number, Replica> | undefined =>
     String(byId.get(id)?.incarnation) === incarnation ? byId.get(id)?.replicas : undefined;
   const carriedOut = new Map<string, number>();
-  for (const { path, record } of below("view/replicas")) {
+  for (const { path, record } of below(PLACEMENT.replicas)) {
     const error = asText(record.error) || undefined;
     replicasOf(path)?.set(Number(path[2]), { state: asText(record.state) || "error", error });
     carriedOut.set(path.join("/"), asNumber(record.order));
   }
-  for (const { key, path, record } of below("orders")) {
-    if (path[2] === "inquiries") continue;
+  for (const { key, path, record } of below(PLACEMENT.orders)) {
+    if (`${path[2]}/` === PLACEMENT.inquiries) continue;
     if ((carriedOut.get(path.join("/")) ?? 0) >= key.modified) continue;
     const replica = replicasOf(path)?.get(Number(path[2])) ?? { state: states[states.length - 1] ?? "" };
     replicasOf(path)?.set(Number(path[2]), { ...replica, next: asText(record.state) });
   }
   const isPartition = ({ path }: Stored): boolean =>
     /^(0|[1-9]\d*)$/.test(path.join("/")) && Number(path[0]) < asNumber(spec.partitions);
-  const owners = below("control/owners").filter(isPartition);
-  const data = dataOf(spec, below("control/holders").filter(isPartition), owners);
+  const owners = below(PLACEMENT.owners).filter(isPartition);
+  const data = dataOf(spec, below(PLACEMENT.holders).filter(isPartition), owners);
   return {
     definition,
     partitions: asNumber(spec.partitions),
@@ -149,7 +152,7 @@ export async function readPlacement(name: Bytes): Promise<Placement | undefined>
     unrecorded: owners.map(({ path }) => Number(path[0])).filter((partition) => !data.has(partition)),
     maxAbsentPercent: asNumber(spec.max_absent_percent, 50),
     maintenance: spec.maintenance === true,
-    controller: below("control/controllers").pop()?.record,
+    controller: below(PLACEMENT.controllers).pop()?.record,
     participants: [...byId.values()].sort((a, b) => (a.id < b.id ? -1 : 1)),
     byId,
     complete: lists.every((list) => list.complete),

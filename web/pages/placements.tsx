@@ -5,6 +5,7 @@ import { asText, type Bytes, quoted, show, visible } from "../bytes";
 import { counted, number } from "../format";
 import { useLive } from "../live";
 import { Badge, Confirm, Empty, Loaded, Notice, Table, type Tone, useAction } from "../parts";
+import { PLACEMENT } from "../recipe_keys";
 import { href, type Query } from "../route";
 import { HolderNotices, HolderTable } from "./placement_holders";
 import { type Participant, type Placement, type Replica, readPlacement } from "./placement_keys";
@@ -13,6 +14,7 @@ import { Heading, Names } from "./recipes";
 const COLUMNS = 32; // partitions of one grid
 const ROWS = 200;
 
+/** A drain is complete when the participant has no replica left. The drain stays while the participant is absent. */
 function stateOf({ incarnation, profile, drain, replicas }: Participant): [Tone, string] {
   if (incarnation === undefined) return ["bad", drain ? "absent, drained" : "absent"];
   if (drain) return ["warn", replicas.size > 0 ? "draining" : "drained"];
@@ -49,12 +51,13 @@ function Grid({ placement, name, first }: { placement: Placement; name: Bytes; f
   const { partitions, states } = placement;
   const shown = partitionsFrom(first, placement);
   const from = (partition: number): string => href("placements", { name, first: String(partition) });
+  // A large placement shows only the participants with a replica on this page, because most rows would be empty.
   const involved = placement.participants.filter(({ replicas }) => shown.some((partition) => replicas.has(partition)));
   const rows = placement.participants.length <= ROWS ? placement.participants : involved;
   return (
     <>
       <div className="scroll">
-        <table className="grid">
+        <table className={shown.some((partition) => partition >= 100) ? "grid upright" : "grid"}>
           <thead>
             <tr>
               <th scope="col">Partition</th>
@@ -87,11 +90,13 @@ function Grid({ placement, name, first }: { placement: Placement; name: Bytes; f
   );
 }
 
+/** The notices that count replicas need a complete read, because an unread replica would seem to be missing. */
 function Problems({ placement, name }: { placement: Placement; name: Bytes }): JSX.Element {
   const { controller, participants, partitions, states } = placement;
   const all = participants.flatMap(({ id, replicas }) =>
     [...replicas].map(([partition, one]) => ({ id, partition, ...one })),
   );
+  // The first state is that of a primary, and the last state is offline. Failed and offline replicas are no copies.
   const served = new Set(all.filter(({ state }) => state === states[0]).map(({ partition }) => partition));
   const copies = new Map<number, number>();
   for (const { partition, state } of all) {
@@ -99,6 +104,7 @@ function Problems({ placement, name }: { placement: Placement; name: Bytes }): J
       copies.set(partition, (copies.get(partition) ?? 0) + 1);
   }
   const short = partitions - [...copies.values()].filter((count) => count >= placement.replicas).length;
+  // A participant that was drained and then stopped is absent on purpose, so it does not count towards a freeze.
   const expected = participants.filter(({ incarnation, drain }) => incarnation !== undefined || !drain);
   const absent = expected.filter(({ incarnation }) => incarnation === undefined).length;
   const failed = all.filter(({ state }) => state === "error");
@@ -136,7 +142,8 @@ function Problems({ placement, name }: { placement: Placement; name: Bytes }): J
 function Drain(props: { name: Bytes; placement: Placement; of: Participant; onClose: () => void }): JSX.Element {
   const [evacuate, setEvacuate] = useState(true);
   const drain = async (): Promise<void> => {
-    const key = `${props.name}/control/drains/${props.of.id}`;
+    const key = props.name + PLACEMENT.drains + props.of.id;
+    // The conditions keep a drain out of a deleted placement, and keep the choice of another operator who was faster.
     const conditions = [
       { key: props.placement.definition.key, modified: props.placement.definition.modified },
       { key, modified: 0 },
