@@ -18,7 +18,8 @@ export function duration(ms: number): string {
   const span = Math.abs(ms);
   if (span < 1000) return `${number(ms)} ms`;
   if (span < 120_000) return `${(ms / 1000).toFixed(span < 10_000 ? 1 : 0)} s`;
-  return span < 7_200_000 ? `${Math.round(ms / 60_000)} min` : `${Math.round(ms / 3_600_000)} h`;
+  if (span < 7_200_000) return `${Math.round(ms / 60_000)} min`;
+  return span < 172_800_000 ? `${Math.round(ms / 3_600_000)} h` : `${number(Math.round(ms / 86_400_000))} days`;
 }
 
 /** In the browser's time zone. The Swedish form is that of ISO 8601. */

@@ -7,6 +7,7 @@ from selenium import webdriver
 from selenium.common.exceptions import StaleElementReferenceException
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.by import By
+from selenium.webdriver.support.expected_conditions import alert_is_present
 
 PATIENCE_S = 45
 FLAGS = (
@@ -77,6 +78,10 @@ class Browser:
         field.clear()
         field.send_keys(*keys)
         return self
+
+    def question(self):
+        """Waits for the browser's own dialog, which has accept() and dismiss()."""
+        return self.until(lambda: alert_is_present()(self.driver), "a question")
 
     def complaints(self):
         """The errors of scripts and of the content security policy since the last call."""
