@@ -69,6 +69,8 @@ if(WITAN_SANITIZE)
 endif()
 if(WITAN_QUICK_SANITIZERS)
   add_compile_options("-fsanitize-ignorelist=${CMAKE_SOURCE_DIR}/cmake/quick_sanitizers.txt")
+  # A report then names functions but no lines; the preset asan has the lines. This saves a twelfth of the build.
+  add_compile_options(-g0)
   # Inlines only functions that are no larger than their call, and uses the code generator of -O0.
   foreach(setting inline-threshold=0 inlinehint-threshold=0 fast-isel optimize-regalloc=false)
     add_compile_options(-mllvm=-${setting})
