@@ -1,4 +1,6 @@
-// Recall: keeps a restart of a member from looking like a change to the blocking queries.
+// Recall: keeps a restart of a member from looking like a change to the blocking queries. A blocking query asks whether
+// its data has changed after an index. A restarted member has lost its list of changes, and would have to answer all
+// such queries at once. A *recall* rebuilds that list from the store's history.
 #pragma once
 
 #include <cstdint>
@@ -40,6 +42,8 @@ class Recall {
 
   // The ranges of the catalog and the sessions. The former values of KV entries are not needed.
   std::vector<store::KeyRange> registry_ranges() const;
+  // The steps of a recall: read_keys() reads the keys at Run::from, build_slice() loads them into Run::past, and
+  // replay() applies the later revisions. read_history() fetches up to `batches` revisions for the step `then`.
   void read_history(store::Revision from, size_t batches, void (Recall::*then)(const node::History&));
   void read_keys(const node::History& probe);
   void build_slice();

@@ -13,7 +13,8 @@
 namespace witan::api::consul {
 namespace {
 
-constexpr Duration kSetupPoll = milliseconds(50);
+// How often a waiting request checks whether the cluster has switched ACLs on.
+constexpr Duration kEnablingPoll = milliseconds(50);
 
 Error not_enabled_yet() {
   return {Code::Unavailable, "No cluster leader has switched the ACL system on yet; try again"};
@@ -25,7 +26,8 @@ Result<> unconfirmed(Result<> verdict) {
   return verdict;
 }
 
-// Returns the needs, which the caller meets.
+// Returns the needs of the request, or the denial of the first need that the caller does not meet. A route without a
+// guard is denied, so that a forgotten guard cannot open an endpoint.
 Result<Needs> apply_guard(RouteGuard guard, const Request& request, const Clearance& clearance, const View& view) {
   if (guard == nullptr) return fail(Code::Refused, fmt::format("{}: the endpoint has no guard", discovery::kDenied));
   Demand demand{request, view, clearance, {}};
@@ -49,17 +51,19 @@ AccessMode Gate::mode() const {
 // ---- Identities
 
 const std::string& Gate::token_of(const Credentials& credentials) {
-  const bool has_other = !credentials.token.empty() || (credentials.subject && remote_ == nullptr);
-  return has_other ? credentials.token : settings().default_token;
+  const bool has_own_identity = !credentials.token.empty() || (credentials.subject && remote_ == nullptr);
+  return has_own_identity ? credentials.token : settings().default_token;
 }
 
 std::string Gate::exported_token(const Credentials& credentials) {
   const std::string& token = token_of(credentials);
   if (token.empty() || !access_.judge().identifies_callers()) return token;
   const auth::Token* const stored = access_.judge().token_with_secret(token);
-  return (stored != nullptr ? stored->local : access_.subject_of_token(token).has_value()) ? "" : token;
+  const bool is_valid_only_here = stored != nullptr ? stored->local : access_.subject_of_token(token).has_value();
+  return is_valid_only_here ? "" : token;
 }
 
+// A token is either the secret of a stored ACL token, or the result of a user's login.
 Result<std::string> Gate::subject_of(const Credentials& credentials) {
   const std::string& token = token_of(credentials);
   if (token.empty()) return credentials.subject.value_or("");
@@ -70,6 +74,7 @@ Result<std::string> Gate::subject_of(const Credentials& credentials) {
   } else if (access_.judge().identifies_callers()) {
     subject = access_.subject_of_token(token);
   }
+  // The subject must still be valid. The check assumes that access control is on, so that it also works in a trial.
   if (subject && access_.standing_if_enabled(*subject).known) return std::move(*subject);
   return fail(Code::Refused, std::string(discovery::kUnknownToken));
 }
@@ -77,7 +82,7 @@ Result<std::string> Gate::subject_of(const Credentials& credentials) {
 Result<Clearance> Gate::identify(const Credentials& credentials) {
   if (!enforces()) return Clearance();
   if (remote_ != nullptr) return remote_->last_known(token_of(credentials));
-  if (is_pending() && credentials.subject != auth::kMemberSubject) return not_enabled_yet();
+  if (awaits_enabling() && credentials.subject != auth::kMemberSubject) return not_enabled_yet();
   std::string subject = TRY(subject_of(credentials));
   return Clearance{access_.standing(subject).rights, std::move(subject)};
 }
@@ -90,11 +95,11 @@ Clearance Gate::dns_clearance() {
 
 // ---- Guards
 
-Result<> Gate::judge(const Route& route, Request& request) {
+Result<> Gate::authorize(const Route& route, Request& request) {
   const RouteGuard guard = guard_of(route);
   if (guard == for_everybody) {
     request.author = {.requester = request.author.requester};
-    return is_pending() && route.path.starts_with("/v1/acl/") ? not_enabled_yet() : Result<>();
+    return awaits_enabling() && route.path.starts_with("/v1/acl/") ? not_enabled_yet() : Result<>();
   }
   request.clearance = TRY(identify(request.credentials));
   const Clearance& clearance = request.clearance;
@@ -112,7 +117,7 @@ Result<> Gate::judge(const Route& route, Request& request) {
 }
 
 Result<> Gate::clear(const Route& route, Request& request, Draft& draft) {
-  if (enforces() || request.clearance.enforced()) TRY(judge(route, request));
+  if (enforces() || request.clearance.enforced()) TRY(authorize(route, request));
   draft.author() = request.author;
   if (remote_ != nullptr && (enforces() || on_trial()) && route.path == "/v1/agent/service/register") {
     remote_->keep_registrar(token_of(request.credentials));
@@ -130,49 +135,55 @@ Result<Clearance> Gate::clear(const Route& route, const Request& request, const 
 
 // ---- New requests
 
+// Most requests are decided at once, with the rights that are known here. The other requests wait until a member has
+// caught up with the leader, or until a client agent has fetched the rights again.
 void Gate::admit(const Route& route, Request request, Admitted done) {
   Admission admission{route, std::move(request), std::move(done), loop_.now() + discovery::kRequestTimeout};
-  const bool is_stale = route.method == "GET" && admission.request.target.has("stale");
-  if (route.call != nullptr && !route.local && !route.internal && !is_stale) return confirm(std::move(admission), true);
-  // A blocking query makes the tables current by itself.
+  const bool allows_stale = route.method == "GET" && admission.request.target.has("stale");
+  // A `call` route may act without a transaction, and so without the second check at apply. Stale tables would then
+  // accept a revoked token.
+  const bool acts_directly = route.call != nullptr && !route.local && !route.internal;
+  if (acts_directly && !allows_stale) return sync_and_authorize(std::move(admission), true);
+  // A blocking query (a route with a scope) handles ?consistent by itself.
   const bool wants_current = route.scope == nullptr && admission.request.target.has("consistent");
-  if (wants_current && remote_ == nullptr) return confirm(std::move(admission), true);
-  Result<> verdict = judge(route, admission.request);
+  if (wants_current && remote_ == nullptr) return sync_and_authorize(std::move(admission), true);
+  Result<> verdict = authorize(route, admission.request);
   if (remote_ == nullptr) {
     // The token or the right may be newer than this member's tables.
-    const bool may_confirm = live_.leaderless() == Duration::zero() || is_pending();
-    if (!verdict && may_confirm) return confirm(std::move(admission), false);
-    return conclude(std::move(admission), unconfirmed(std::move(verdict)));
+    const bool may_sync = live_.leaderless() == Duration::zero() || awaits_enabling();
+    if (!verdict && may_sync) return sync_and_authorize(std::move(admission), false);
+    return finish_admission(std::move(admission), unconfirmed(std::move(verdict)));
   }
+  // This is a client agent. Cached rights decide at once only if they are fresh and allow the request.
   const std::string token = token_of(admission.request.credentials);
   if (verdict && (!admission.request.clearance.enforced() || remote_->is_fresh(token))) {
-    return conclude(std::move(admission), {});
+    return finish_admission(std::move(admission), {});
   }
   remote_->refresh(token, guard_.wrap([this, token, admission = std::move(admission)]() mutable {
-    Result<> again = judge(admission.route, admission.request);
+    Result<> again = authorize(admission.route, admission.request);
     if (!remote_->is_confirmed(token)) again = unconfirmed(std::move(again));
-    conclude(std::move(admission), std::move(again));
+    finish_admission(std::move(admission), std::move(again));
   }));
 }
 
-void Gate::confirm(Admission admission, bool needs_leader) {
+void Gate::sync_and_authorize(Admission admission, bool needs_leader) {
   live_.sync(guard_.wrap([this, needs_leader, admission = std::move(admission)](const Result<>& synced) mutable {
-    if (!synced && needs_leader) return conclude(std::move(admission), synced);
-    if (synced && is_pending() && loop_.now() < admission.deadline) {
-      loop_.call_at(loop_.now() + kSetupPoll,
+    if (!synced && needs_leader) return finish_admission(std::move(admission), synced);
+    if (synced && awaits_enabling() && loop_.now() < admission.deadline) {
+      loop_.call_at(loop_.now() + kEnablingPoll,
                     guard_.wrap([this, needs_leader, waiting = std::move(admission)]() mutable {
-                      confirm(std::move(waiting), needs_leader);
+                      sync_and_authorize(std::move(waiting), needs_leader);
                     }));
       return;
     }
-    Result<> verdict = judge(admission.route, admission.request);
+    Result<> verdict = authorize(admission.route, admission.request);
     if (!synced) verdict = unconfirmed(std::move(verdict));
-    conclude(std::move(admission), std::move(verdict));
+    finish_admission(std::move(admission), std::move(verdict));
   }));
 }
 
-// The requests of an agent for itself are not counted, so that a busy token cannot make a node fail.
-void Gate::conclude(Admission admission, Result<> verdict) {
+// An agent's own (internal) requests have no rate limit, so that a busy token cannot make the agent's node fail.
+void Gate::finish_admission(Admission admission, Result<> verdict) {
   const Clearance& clearance = admission.request.clearance;
   if (verdict && clearance.limited() && !admission.route.internal && !access_.admit(clearance.subject)) {
     verdict = fail(Code::Exhausted, "rate limit exceeded for this token; try again later");
@@ -187,6 +198,7 @@ Result<Clearance> Gate::trial_clearance(const Credentials& credentials) {
   return Clearance{access_.standing_if_enabled(subject).rights, std::move(subject)};
 }
 
+// A client agent only computes the needs and sends them to a member, because the members keep the trial's report.
 void Gate::try_out(const Route& route, const Request& request, std::string_view remote) {
   // The operator manages tokens during the trial, and the report must not consist of these requests.
   const bool manages_tokens = route.path.starts_with("/v1/acl/") || route.path == "/v1/agent/token/";
@@ -196,6 +208,8 @@ void Gate::try_out(const Route& route, const Request& request, std::string_view 
     return remote_->try_out(token_of(request.credentials), encode_needs(needs));
   }
   const Result<Clearance> clearance = trial_clearance(request.credentials);
+  // Two internal routes carry the work of an agent's clients, and are reported as such: kExtractPath serves DNS
+  // lookups, and kTrialPath brings the needs of requests that the agent has answered itself.
   const auth::TriedCaller caller{route.path == kExtractPath ? "dns" : "consul", clearance ? clearance->subject : "",
                                  std::string(remote)};
   const std::string_view target = route.path == kTrialPath ? "/v1/agent/*" : route.path;
@@ -230,6 +244,7 @@ void Gate::note_missing(const auth::TriedCaller& caller, const Clearance& cleara
     if (!need.is_met_by(*clearance.rights)) {
       access_.note_missing(caller, auth::missing_right(need));
     } else if (!clearance.check(need, live_.view())) {
+      // The caller has the right, but the ZooKeeper ACL of the same key denies the access.
       access_.note_missing(caller, {auth::kMissingAcl, need.root + need.name});
     }
   }
@@ -245,7 +260,8 @@ void Gate::audit(const Route& route, std::string_view argument, const Credential
   const bool changes = route.method != "GET" && route.method != "*" && route.path != kReportPath &&
                        route.show == nullptr && route.path != kSelectPath;
   if (!denied && !changes && route.path != "/v1/snapshot") return;
-  // A client may put a secret in the place of an id.
+  // A client may send a token's secret in the place of its id by mistake. So the argument of such a path is logged only
+  // after a success.
   const bool may_be_secret = route.path.starts_with("/v1/acl/") && !route.path.starts_with("/v1/acl/policy/") &&
                              !route.path.starts_with("/v1/acl/role/") && (!reply || reply->status != 200);
   std::string target(may_be_secret ? std::string_view() : argument);
@@ -263,6 +279,8 @@ void Gate::audit(const Route& route, std::string_view argument, const Credential
 
 // ---- Browsers
 
+// The header Origin reveals a cross-site request. The header Host reveals DNS rebinding, in which the name of a foreign
+// site resolves to the loopback address.
 Result<> check_origin(const wire::Http1Request& http, const env::PeerInfo& peer) {
   const std::string_view authority = http.header("host");
   if (http::has_foreign_origin(http.header("origin"), authority)) {

@@ -1,4 +1,15 @@
-// Gate: identifies the caller of a request, applies the guard of its route, and writes the audit log.
+// Gate: authenticates and authorizes the requests of Consul's API, and writes the audit log.
+//
+// A token identifies a *subject*: a stored token, a user, or the anonymous caller (""). A Clearance is a subject with
+// its rights. The *guard* of a route (guards.h) lists the *needs* of a request, such as "write the service web". A
+// request passes if its clearance meets all needs. A write carries its subject and needs as its *author*, so that the
+// rights are checked again when the write is applied.
+//
+// A cluster member reads the rights from its replica of the ACL tables. A client agent has no tables, and caches the
+// rights that a member has sent (RemoteAccess). Both copies can be stale, so the gate updates the copy before it denies
+// a request. If the update fails, the denial gets the code Unavailable, which means that the denial is not final.
+//
+// A *trial* (`witan auth trial`) is a dry run: all requests pass, and the rights that they lack are recorded.
 #pragma once
 
 #include <string>
@@ -17,35 +28,36 @@ class Gate {
   // All references must outlive the gate, and so must `remote`, which is null on a member.
   Gate(env::Loop& loop, node::StateClient& client, LiveView& live, const AccessOptions& options, RemoteAccess* remote);
 
-  // A member that waits for the effect of AclOptions::enabled has AccessMode::Deny, and grants nothing.
+  // Returns Deny also while the configuration enables ACLs but the cluster has not switched them on yet.
   AccessMode mode() const;
   bool enforces() const { return mode() != AccessMode::Off; }
   AccessControl& access() { return access_; }
   discovery::AclOptions& settings() { return remote_ != nullptr ? remote_->settings() : settings_; }
 
-  // Errors: Refused, for an invalid token; Unavailable.
+  // Returns the caller's subject and rights. Errors: Refused, for an invalid token; Unavailable.
   Result<Clearance> identify(const Credentials& credentials);
   // The token of a request, or the default token.
   const std::string& token_of(const Credentials& credentials);
-  // The same for another datacenter, which must not get a local token or a login of this one. Only on a member.
+  // The token to forward to another datacenter. Empty for a local token or a login token, because these secrets must
+  // stay in this datacenter. Only on a member.
   std::string exported_token(const Credentials& credentials);
   // The rights of DNS on a member.
   Clearance dns_clearance();
 
-  // Judges a new request and counts it, and sets its clearance and its author. A refusal and a request that acts
-  // without a Draft are judged with current tables. `done` may run within this call.
+  // Authorizes a new request, applies the rate limit, and sets the request's clearance and author. `done` may run
+  // within this call.
   using Admitted = Function<void(Request, Result<>)>;
   void admit(const Route& route, Request request, Admitted done);
-  // Judges a request again for an attempt of its plan, and makes its caller the author of the draft.
+  // Authorizes a write again for each attempt of its transaction, and makes the caller the author of the draft.
   Result<> clear(const Route& route, Request& request, Draft& draft);
-  // Judges a blocking query again.
+  // Authorizes a blocking query again, because the rights may change while the query waits.
   Result<Clearance> clear(const Route& route, const Request& request, const Credentials& credentials);
 
   // During a trial, enforces() is false, and /v1/acl works.
   bool on_trial() const { return remote_ != nullptr ? remote_->on_trial() : access_.on_trial(); }
   // The rights that the caller would have under access control. Only on a member. Error: Refused, for an invalid token.
   Result<Clearance> trial_clearance(const Credentials& credentials);
-  // Note the rights that the caller of a new request, or DNS on a member, would lack. Both require on_trial().
+  // Both record the rights that a new request, or a DNS lookup on a member, would lack. Both require on_trial().
   void try_out(const Route& route, const Request& request, std::string_view remote);
   void try_out(const dns::DnsNeed& lookup);
 
@@ -53,6 +65,7 @@ class Gate {
   void audit(const Route& route, std::string_view argument, const Credentials& caller, const Result<Reply>& reply);
 
  private:
+  // The arguments of one admit(). `deadline` limits the wait while awaits_enabling().
   struct Admission {
     const Route& route;
     Request request;
@@ -60,15 +73,21 @@ class Gate {
     Instant deadline;
   };
 
-  bool is_pending() const { return remote_ == nullptr && settings_.enabled && !access_.enabled(); }
+  // True if this member's configuration enables ACLs, but the replicated tables do not yet.
+  bool awaits_enabling() const { return remote_ == nullptr && settings_.enabled && !access_.enabled(); }
+  // Looks the token up in the member's tables. Error: Refused, for an invalid token.
   Result<std::string> subject_of(const Credentials& credentials);
   // Notes the needs that the clearance does not meet.
   void note_missing(const auth::TriedCaller& caller, const Clearance& clearance, std::span<const auth::Need> needs);
-  // The rights that an agent needs to publish its services again, and that none of the tokens in its report has.
+  // The rights that a client agent needs to publish its services again, and that no registrar has. Registrars are the
+  // tokens that have registered these services; the agent lists them in its periodic `report`.
   std::vector<auth::Need> needs_beyond_registrars(const Request& report);
-  Result<> judge(const Route& route, Request& request);
-  void confirm(Admission admission, bool needs_leader);
-  void conclude(Admission admission, Result<> verdict);
+  // Checks the request against the rights that are known now, and sets its clearance and author.
+  Result<> authorize(const Route& route, Request& request);
+  // Catches up with the leader first. After a failed sync, uses the old tables unless `needs_leader`.
+  void sync_and_authorize(Admission admission, bool needs_leader);
+  // Applies the rate limit, and calls `done`.
+  void finish_admission(Admission admission, Result<> verdict);
 
   env::Loop& loop_;
   LiveView& live_;

@@ -1,4 +1,11 @@
-// /v1/acl/token and /v1/acl/bootstrap
+// The endpoints /v1/acl/token and /v1/acl/bootstrap (declared in endpoints.h).
+//
+// A token has two ids: the public *accessor* names the token in the API, and the *secret* authenticates requests.
+// Requests without a token have the rights of the *anonymous token*. An expired token counts as deleted, but its record
+// stays until a later change purges the record.
+//
+// The functions read the ACL tables of `call`, and add their writes to an auth::Change, which the caller commits. An
+// *import* is a request of `witan import consul`, which creates tokens with the ids and times that they had in Consul.
 #include <algorithm>
 #include <utility>
 
@@ -13,14 +20,18 @@ namespace witan::api::consul {
 namespace {
 
 constexpr std::string_view kCloneSuffix = "/clone";
-constexpr std::string_view kReservedIds = "00000000-0000-0000-0000-0000000000";  // a prefix
-constexpr size_t kMaxPurgedTokens = 1024;                                        // in one change
+// The prefix of the ids of built-in records, such as the anonymous token.
+constexpr std::string_view kReservedIds = "00000000-0000-0000-0000-0000000000";
+// Bounds the size of one change. Later changes purge the remaining tokens.
+constexpr size_t kMaxPurgedTokens = 1024;
+// A Unix time in the year 6325. The limit also rejects "infinite-future", which Abseil's parser accepts.
+constexpr int64_t kLatestExpiry_s = int64_t{1} << 37;
 
 bool has_expired(const auth::Token& token, WallTime now) {
   return token.expires_at_ms != 0 && token.expires_at_ms <= now.ms;
 }
 
-// The anonymous token has a record only after a change.
+// Finds a token that has not expired. The anonymous token always exists, but is stored only after its first update.
 Result<auth::Token> token_with_accessor(const AclCall& call, std::string_view accessor) {
   const auth::Token* const token = call.tables.token(accessor);
   if (token != nullptr && !has_expired(*token, call.now)) return *token;
@@ -38,10 +49,11 @@ std::string token_time(int64_t ms) {
   return absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(ms), absl::UTCTimeZone());
 }
 
-// An id is never both an accessor and a secret, because accessors are not secret. An expired token with the id is
-// removed by `change`, because no client can delete such a token.
-Result<std::string> free_token_id(const AclCall& call, std::string_view field, std::string wanted,
-                                  auth::Change& change) {
+// Returns the id for `field` of a new token: `wanted` if that id is unused, or a random id if `wanted` is empty.
+// An id is never both an accessor and a secret, because accessors are public. An expired token with the id is removed
+// by `change`, because no client can delete such a token.
+Result<std::string> claim_token_id(const AclCall& call, std::string_view field, std::string wanted,
+                                   auth::Change& change) {
   if (wanted.empty()) return call.access.new_id();
   // Consul accepts any text as the secret of its first token.
   const bool is_old_secret = is_import(call.request) && field == "SecretID" && wanted != kAnonymousSecret;
@@ -58,7 +70,7 @@ Result<std::string> free_token_id(const AclCall& call, std::string_view field, s
   return wanted;
 }
 
-// 0: the request names no end.
+// Returns the expiry in Unix milliseconds, from ExpirationTTL or ExpirationTime; 0 if the request has neither.
 Result<int64_t> token_expiry(const AclCall& call, const wire::Json& in) {
   const Duration ttl = in["ExpirationTTL"].duration();
   const std::string text = in["ExpirationTime"].text();
@@ -66,16 +78,18 @@ Result<int64_t> token_expiry(const AclCall& call, const wire::Json& in) {
   if (ttl != Duration::zero())
     return fail(Code::Invalid, "Token Expiration TTL and Expiration Time cannot both be set");
   absl::Time time;
-  if (!absl::ParseTime(absl::RFC3339_full, text, &time, nullptr) || absl::ToUnixSeconds(time) > int64_t{1} << 37) {
+  if (!absl::ParseTime(absl::RFC3339_full, text, &time, nullptr) || absl::ToUnixSeconds(time) > kLatestExpiry_s) {
     return fail(Code::Invalid, "ExpirationTime is not a time of RFC 3339");
   }
+  // At least 1, because 0 would mean that the token never expires.
   return std::max<int64_t>(absl::ToUnixMillis(time), 1);
 }
 
+// Sets the fields that are fixed at the creation of a token. put_token() sets the other fields.
 Result<auth::Token> new_token(const AclCall& call, const wire::Json& in, auth::Change& change) {
   auth::Token token{.local = in["Local"].flag(), .created_at_ms = call.now.ms, .created = change.next_revision()};
-  token.accessor = TRY(free_token_id(call, "AccessorID", in["AccessorID"].text(call.request.argument), change));
-  token.secret = TRY(free_token_id(call, "SecretID", in["SecretID"].text(), change));
+  token.accessor = TRY(claim_token_id(call, "AccessorID", in["AccessorID"].text(call.request.argument), change));
+  token.secret = TRY(claim_token_id(call, "SecretID", in["SecretID"].text(), change));
   token.expires_at_ms = TRY(token_expiry(call, in));
   if (token.accessor == token.secret) return fail(Code::Invalid, "Invalid Token: SecretID is already in use");
   if (has_expired(token, call.now)) return fail(Code::Invalid, "ExpirationTime cannot be before CreateTime");
@@ -87,11 +101,13 @@ Result<auth::Token> new_token(const AclCall& call, const wire::Json& in, auth::C
   return token;
 }
 
-Result<auth::Token> existing_token(const AclCall& call, const wire::Json& in) {
+// Returns the stored token. The request may repeat the fixed fields, but must not change them.
+Result<auth::Token> token_to_update(const AclCall& call, const wire::Json& in) {
   Result<auth::Token> token = token_with_accessor(call, call.request.argument);
   if (!token) return fail(Code::NotFound, "Cannot find token to update");
   TRY(check_record_id(call, in, "AccessorID"));
-  if (in["SecretID"].text(token->secret) != token->secret && !in["SecretID"].text().empty()) {
+  const bool changes_secret = in["SecretID"].text(token->secret) != token->secret && !in["SecretID"].text().empty();
+  if (changes_secret) {
     return fail(Code::Invalid, "Changing a tokens SecretID is not permitted");
   }
   if (in["Local"].flag(token->local) != token->local) return fail(Code::Invalid, "Cannot toggle local mode of a token");
@@ -100,6 +116,7 @@ Result<auth::Token> existing_token(const AclCall& call, const wire::Json& in) {
   return token;
 }
 
+// A request refers to each role by id or by name. A token stores the names, sorted and without duplicates.
 Result<std::vector<std::string>> roles_of_token(const AclCall& call, const wire::Json& in) {
   std::vector<std::string> names;
   for (const wire::Json link : in["Roles"].items()) {
@@ -129,7 +146,8 @@ Result<auth::Token> cloned_token(const AclCall& call, const wire::Json& in, uint
   return token;
 }
 
-// The index that the reset file must have; 0 if the cluster has no administrator yet.
+// Returns Consul's "reset index": the revision of the last bootstrap, or else of the creation of a user with the role
+// root. Returns 0 if the cluster has no administrator yet.
 uint32_t bootstrap_index(const auth::Tables& tables) {
   if (tables.settings.bootstrapped_at != 0) return tables.settings.bootstrapped_at;
   const auto is_root = [](const auth::User& user) { return std::ranges::count(user.roles, auth::kRoot) > 0; };
@@ -158,9 +176,13 @@ std::string token_json(const auth::Tables& tables, const auth::Token& token, boo
   return finish_record(out, token.created, token.modified);
 }
 
+// Creates the first management token. The request needs no credentials, so it works only once. To repeat the bootstrap,
+// an operator proves access to the server by writing the reset index into the file acl-bootstrap-reset.
 Result<Reply> bootstrap_acls(const AclCall& call, auth::Change& change) {
-  const auto& reset = call.options.acl.bootstrap_reset;
-  if (const uint32_t index = bootstrap_index(call.tables); index != 0 && (!reset || reset() != uint64_t{index})) {
+  const auto& read_reset_file = call.options.acl.bootstrap_reset;
+  const uint32_t index = bootstrap_index(call.tables);
+  const bool is_allowed = index == 0 || (read_reset_file && read_reset_file() == uint64_t{index});
+  if (!is_allowed) {
     return fail(Code::Refused,
                 fmt::format("{}: ACL bootstrap no longer allowed (reset index: {})", discovery::kDenied, index));
   }
@@ -171,7 +193,7 @@ Result<Reply> bootstrap_acls(const AclCall& call, auth::Change& change) {
                     .created_at_ms = call.now.ms,
                     .created = change.next_revision(),
                     .modified = change.next_revision()};
-  token.secret = TRY(free_token_id(call, "BootstrapSecret", document.root()["BootstrapSecret"].text(), change));
+  token.secret = TRY(claim_token_id(call, "BootstrapSecret", document.root()["BootstrapSecret"].text(), change));
   TRY(document.check());
   change.put.settings.bootstrapped_at = change.next_revision();
   std::string json = token_json(call.tables, token, true);
@@ -180,19 +202,20 @@ Result<Reply> bootstrap_acls(const AclCall& call, auth::Change& change) {
   return json_reply(std::move(json));
 }
 
-// The rows are made from the tables of this moment, in slices.
+// A long list is converted to JSON in slices, after this function has returned. So each pointer to a stored token
+// shares the ownership of the present version of the tables.
 Result<Reply> list_tokens(const AclCall& call) {
   const wire::Target& target = call.request.target;
   const auth::Role* const role = role_with_id(call.tables, target.get("role"));
   const auto is_wanted = [&](const auth::Token& token) {
-    const auto lacks = [&](std::string_view parameter, auto count) {
-      return !target.get(parameter).empty() && count == 0;
-    };
-    return !has_expired(token, call.now) && !lacks("authmethod", token.method == target.get("authmethod") ? 1 : 0) &&
-           !lacks("policy", std::ranges::count(token.links.policies, target.get("policy"))) &&
-           !lacks("role", role == nullptr ? 0 : std::ranges::count(token.roles, role->name)) &&
-           !lacks("servicename",
-                  std::ranges::count(token.links.services, target.get("servicename"), &auth::Identity::name));
+    const auto passes = [&](std::string_view filter, bool matches) { return target.get(filter).empty() || matches; };
+    const bool has_method = token.method == target.get("authmethod");
+    const bool has_policy = std::ranges::count(token.links.policies, target.get("policy")) > 0;
+    const bool has_role = role != nullptr && std::ranges::count(token.roles, role->name) > 0;
+    const bool has_service =
+        std::ranges::count(token.links.services, target.get("servicename"), &auth::Identity::name) > 0;
+    return !has_expired(token, call.now) && passes("authmethod", has_method) && passes("policy", has_policy) &&
+           passes("role", has_role) && passes("servicename", has_service);
   };
   std::vector<std::shared_ptr<const auth::Token>> tokens;
   const auth::TablesPtr tables = call.access.judge().shared_tables();
@@ -215,7 +238,7 @@ Result<Reply> get_token(const AclCall& call) {
   return json_reply(token_json(call.tables, token, call.request.clearance.manages_acls()));
 }
 
-// The secret of the default token is not the caller's to know.
+// A request without a token may run with the configured default token. The caller must not learn that token's secret.
 Result<Reply> get_own_token(const AclCall& call) {
   const std::string& subject = call.request.clearance.subject;
   const auth::Token token =
@@ -223,6 +246,7 @@ Result<Reply> get_own_token(const AclCall& call) {
   return json_reply(token_json(call.tables, token, subject.empty() || !call.request.credentials.token.empty()));
 }
 
+// Creates (/v1/acl/token), updates (/v1/acl/token/ID) or clones (/v1/acl/token/ID/clone) a token.
 Result<Reply> put_token(const AclCall& call, auth::Change& change) {
   const Request& request = call.request;
   const wire::JsonDocument document(request.body.empty() ? std::string_view("{}") : request.body);
@@ -233,7 +257,7 @@ Result<Reply> put_token(const AclCall& call, auth::Change& change) {
   } else {
     const bool is_new =
         request.argument.empty() || (is_import(request) && !token_with_accessor(call, request.argument));
-    token = TRY(is_new ? new_token(call, in, change) : existing_token(call, in));
+    token = TRY(is_new ? new_token(call, in, change) : token_to_update(call, in));
     token.description = in["Description"].text();
     token.links = TRY(read_links(call, in));
     token.roles = TRY(roles_of_token(call, in));

@@ -9,6 +9,7 @@
 #include "api/consul/check_sealer.h"
 #include "api/consul/federation/forwarding.h"
 #include "api/consul/link/protocol.h"
+#include "foundation/base/check.h"
 #include "foundation/base/printable.h"
 
 namespace witan::api::consul {
@@ -18,7 +19,8 @@ using mesh::kRootsKey;
 using mesh::kSignerKey;
 
 constexpr Duration kAuthorityTick = seconds(1);
-constexpr Duration kRootsPatience = seconds(3);
+// How long a request in a secondary datacenter waits for the replication of the first roots.
+constexpr Duration kRootsTimeout = seconds(3);
 
 constexpr env::Metric kLeavesMetric{"witan_mesh_certificates_total", env::MetricKind::Counter,
                                     "Certificates of services that this member has signed."};
@@ -28,20 +30,22 @@ constexpr env::Metric kSignerExpiryMetric{"witan_mesh_signer_expiry_timestamp_se
 constexpr env::Metric kCanSignMetric{"witan_mesh_can_sign", env::MetricKind::Gauge,
                                      "1 if this member can decrypt the key of a valid signer."};
 
+// The handle that sign() returns. Its destruction cancels the callback.
 struct Signing final : env::Operation {
   Guard guard;
 };
 
 Result<mesh::Signer> signer_in(Draft& draft) { return mesh::decode_signer(draft.get(kSignerKey).value); }
 
-// The trust domain of a root without a key stays, because clients may have stored it.
+// Returns "UUID.consul". Reuses the domain of a placeholder (plan_keyless_root()), because clients may have stored it.
 std::string new_trust_domain(Draft& draft) {
   std::string old = wire::JsonDocument(draft.get(kCaRoot).value).root()["TrustDomain"].text();
   if (old.ends_with(".consul") && discovery::is_uuid(old.substr(0, old.find('.')))) return old;
   return uuid_text(draft.view().membership().cluster_id, draft.rng().next()) + ".consul";
 }
 
-// Test harnesses wait for a root before they use a server.
+// Stores a placeholder root and discards its key, for a cluster that cannot store a sealed key yet. The placeholder
+// exists because the test harnesses of Consul's clients wait for a root before they use a server.
 Result<> plan_keyless_root(Draft& draft) {
   if (draft.get(kCaRoot)) return {};
   mesh::Roots roots{new_trust_domain(draft)};
@@ -89,69 +93,85 @@ bool Authority::needs_intermediate() const {
   if (!roots_ || !context_.live.view().options().is_secondary()) return false;
   const mesh::Certificate& root = roots_->active().certificate;
   if (!signer_ || signer_->root != root.fingerprint) return true;
-  // A new certificate would not last longer than the root.
+  // A certificate is due in the last third of its life. But a renewal is useless if the certificate already ends with
+  // the root, because the new certificate would not last longer.
   return is_due(signer_->certificate, context_.loop.wall()) && signer_->certificate.end < root.end;
 }
 
-bool Authority::needs_work() const {
+bool Authority::needs_maintenance() const {
   if (!roots_) return false;
-  if (signer_ && signer_->needs_new_seal(secrets()) && signer_->unseal(secrets())) return true;
+  const bool should_reseal = signer_ && signer_->needs_new_seal(secrets()) && signer_->unseal(secrets());
+  if (should_reseal) return true;
   if (context_.live.view().options().is_secondary()) return needs_intermediate();
   const WallTime now = context_.loop.wall();
-  return (roots_->roots.size() > 1 && roots_->roots.front().retires_at <= now) ||
-         is_due(roots_->active().certificate, now);
+  const bool has_retired_root = roots_->roots.size() > 1 && roots_->roots.front().retires_at <= now;
+  return has_retired_root || is_due(roots_->active().certificate, now);
 }
 
-// Otherwise a wrong key file would show only when a certificate is due.
+// Without this check, the operator would notice a wrong --ca-key-file only when a certificate must be signed.
 void Authority::check_key() {
   if (!signer_ || secrets().of_cluster.empty()) return;
   const Result<std::string> key = signer_->unseal(secrets());
-  if (!std::exchange(lacks_key_, !key) && !key) context_.log.warn("this member cannot sign: {}", key.error().message);
+  const bool has_warned = std::exchange(lacks_key_, !key);
+  if (lacks_key_ && !has_warned) context_.log.warn("this member cannot sign: {}", key.error().message);
 }
 
+// Runs on each member while there are roots: once a second, and at once after a change of the roots or the signer.
 void Authority::tick() {
   if (!roots_) return;
   timer_.start(kAuthorityTick, [this] { tick(); });
   for (Done& done : std::exchange(awaiting_roots_, {})) done({});
   check_key();
-  if (!context_.live.is_leader() || !waiting_.empty() || !needs_work()) return;
+  if (!context_.live.is_leader() || !awaiting_maintenance_.empty() || !needs_maintenance()) return;
   maintain([this](const Result<>& maintained) {
     const std::string problem = maintained ? "" : printable(maintained.error().message.substr(0, 500));
-    if (std::exchange(problem_, problem) == problem || maintained) return;
+    const bool is_repeated = std::exchange(problem_, problem) == problem;
+    if (maintained || is_repeated) return;
     context_.log.warn("the certificate authority of the mesh is not up to date: {}", problem);
   });
 }
 
 void Authority::maintain(Done done) {
-  waiting_.push_back(std::move(done));
-  if (waiting_.size() == 1) store_secret();
+  awaiting_maintenance_.push_back(std::move(done));
+  if (awaiting_maintenance_.size() == 1) start_maintenance();
 }
 
-void Authority::store_secret() {
+// A run has three steps: create the cluster's sealing secret if it is missing, commit plan(), and fetch an intermediate
+// certificate if this datacenter needs one. Each path ends in finish_maintenance().
+void Authority::start_maintenance() {
+  CHECK(awaiting_maintenance_.size() == 1);
   store_sealing_secret(context_, guard_.wrap([this](const Result<>& stored) {
-    if (!stored) return finish(stored);
+    if (!stored) return finish_maintenance(stored);
     commit([this](Draft& draft) { return plan(draft); },
            [this](const Result<>& committed) {
-             committed&& needs_intermediate() ? fetch_intermediate() : finish(committed);
+             if (committed && needs_intermediate()) return fetch_intermediate();
+             finish_maintenance(committed);
            });
   }));
 }
 
-// The view has the change when `done` runs. The mesh must also work at the memory quota, and these keys are bounded.
+// keep_health() exempts the write from the memory quota, because certificates must also be renewed in a full cluster.
+// The exemption is safe, because the CA's keys have a bounded size.
 void Authority::commit(discovery::Plan plan, Done done) {
   auto despite_quota = [plan = std::move(plan)](Draft& draft) mutable {
     draft.keep_health();
     return plan(draft);
   };
   context_.committer.run(std::move(despite_quota), guard_.wrap([this, done = std::move(done)](Result<> result) mutable {
-    result ? context_.live.sync(guard_.wrap(std::move(done))) : done(std::move(result));
+    if (!result) return done(std::move(result));
+    context_.live.sync(guard_.wrap(std::move(done)));
   }));
 }
 
-void Authority::finish(const Result<>& result) {
-  for (Done& done : std::exchange(waiting_, {})) done(result);
+void Authority::finish_maintenance(const Result<>& result) {
+  for (Done& done : std::exchange(awaiting_maintenance_, {})) done(result);
 }
 
+// Plans only the first of these changes that is needed, and leaves the others to later runs:
+//  1. Seal the signer's key again after a change of --ca-key-file. A secondary datacenter has only this step.
+//  2. Create the first root.
+//  3. Remove the old roots whose leaves have expired.
+//  4. Rotate the active root in the last third of its life.
 Result<> Authority::plan(Draft& draft) const {
   Result<mesh::Signer> signer = signer_in(draft);
   if (const Result<std::string> key = signer ? signer->unseal(secrets()) : signer.error();
@@ -177,6 +197,8 @@ Result<> Authority::plan_first_root(Draft& draft) const {
   return rotate(draft, std::move(roots), TRY(mesh::make_key_pair()), mesh::Succession::Alone);
 }
 
+// With cross-signing, the old root's key also signs the new root, so that a proxy that knows only the old root accepts
+// new leaves.
 Result<> Authority::rotate(Draft& draft, mesh::Roots roots, const mesh::KeyPair& key,
                            mesh::Succession succession) const {
   if (secrets().of_cluster.empty())
@@ -200,8 +222,10 @@ Result<> Authority::rotate(Draft& draft, mesh::Roots roots, const mesh::KeyPair&
   return {};
 }
 
-// The private key stays in this datacenter. While access control is off here, everybody can use and back up that key.
-// The request then has no token, so that only a primary datacenter without access control signs.
+// Creates a key pair, has the primary datacenter sign the public key, and stores the result as the signer.
+//
+// While access control is off here, everybody can use and back up the private key. The request then has no token, so
+// that only a primary datacenter without access control signs.
 void Authority::fetch_intermediate() {
   const Options& options = context_.live.view().options();
   mesh::KeyPair key = mesh::make_key_pair().value();
@@ -212,23 +236,27 @@ void Authority::fetch_intermediate() {
                     .parameters = {{"for", options.datacenter}},
                     .headers = is_secured ? token_header(context_.gate.settings().replication_token) : "",
                     .body = key.public_key};
-  request_ = send_to_datacenter(context_, std::move(request), [this, key = std::move(key)](Result<Reply> reply) {
-    if (reply && reply->status == 403 && !context_.gate.access().enabled()) {
-      return finish(fail(Code::Refused, "the primary datacenter signs only after access control is on here, too"));
-    }
-    const Result<std::string> body = body_of(std::move(reply));
-    Result<mesh::Signer> signer = body ? mesh::decode_signer(*body) : body.error();
-    if (!signer) return finish(fail(Code::Refused, "the primary datacenter has not signed: " + signer.error().message));
-    signer->seal(key.private_key, secrets());
-    const auto store = [this, value = encode(*signer), root = signer->root](Draft& draft) -> Result<> {
-      draft.get(kSignerKey);
-      if (!roots_ || roots_->find(root) == nullptr)
-        return fail(Code::Unavailable, "the new root is not replicated yet");
-      if (needs_intermediate()) draft.put(kSignerKey, value);
-      return {};
-    };
-    commit(store, [this](const Result<>& committed) { finish(committed); });
-  });
+  intermediate_request_ =
+      send_to_datacenter(context_, std::move(request), [this, key = std::move(key)](Result<Reply> reply) {
+        if (reply && reply->status == 403 && !context_.gate.access().enabled()) {
+          return finish_maintenance(
+              fail(Code::Refused, "the primary datacenter signs only after access control is on here, too"));
+        }
+        const Result<std::string> body = body_of(std::move(reply));
+        Result<mesh::Signer> signer = body ? mesh::decode_signer(*body) : body.error();
+        if (!signer)
+          return finish_maintenance(
+              fail(Code::Refused, "the primary datacenter has not signed: " + signer.error().message));
+        signer->seal(key.private_key, secrets());
+        const auto store = [this, value = encode(*signer), root = signer->root](Draft& draft) -> Result<> {
+          draft.get(kSignerKey);  // the read makes the commit conflict with a concurrent change of the signer
+          if (!roots_ || roots_->find(root) == nullptr)
+            return fail(Code::Unavailable, "the new root is not replicated yet");
+          if (needs_intermediate()) draft.put(kSignerKey, value);
+          return {};
+        };
+        commit(store, [this](const Result<>& committed) { finish_maintenance(committed); });
+      });
 }
 
 void Authority::create_roots(Function<void(Result<>)> done) {
@@ -237,12 +265,16 @@ void Authority::create_roots(Function<void(Result<>)> done) {
     const Options& options = context_.live.view().options();
     if (options.is_secondary()) return request_roots(std::move(done));
     if (created || created.error().code == Code::Corrupt) return done(std::move(created));
+    // The CA could not be created, so a placeholder root serves instead. Refused means that the cluster cannot keep a
+    // secret yet.
     if (context_.live.view().find(kCaRoot)) return done({});
-    created.error().code == Code::Refused ? commit(plan_keyless_root, std::move(done)) : done(std::move(created));
+    if (created.error().code == Code::Refused) return commit(plan_keyless_root, std::move(done));
+    done(std::move(created));
   });
 }
 
-// The request makes the primary datacenter create its authority, and the Replicator then brings the roots.
+// The request only makes the primary datacenter create its CA. The Replicator then copies the roots, and tick()
+// completes the waiting calls.
 void Authority::request_roots(Done done) {
   awaiting_roots_.push_back(std::move(done));
   if (awaiting_roots_.size() > 1) return;
@@ -251,7 +283,7 @@ void Authority::request_roots(Done done) {
     const Error error{Code::Refused, fmt::format("the roots of the mesh have not arrived from {}: {}", primary, why)};
     for (Done& waiting : std::exchange(awaiting_roots_, {})) waiting(error);
   };
-  roots_timer_.start(kRootsPatience, [give_up] { give_up("see the log of the leader, and its replication token"); });
+  roots_timer_.start(kRootsTimeout, [give_up] { give_up("see the log of the leader, and its replication token"); });
   roots_request_ = send_to_datacenter(context_, {.datacenter = primary, .path = "/v1/connect/ca/roots"},
                                       [give_up](const Result<Reply>& reply) {
                                         if (!reply) give_up(reply.error().message);
@@ -280,8 +312,12 @@ Result<mesh::Leaf> Authority::issue(const Order& order) {
                 "mesh, and `consul connect ca rotate -force-without-cross-signing` makes a new key");
   }
   const Instant now = context_.loop.now();
-  if (now - second_begin_ >= seconds(1)) std::tie(second_begin_, signatures_) = std::pair(now, 0);
-  if (++signatures_ > kSignaturesPerSecond)
+  if (now - second_begin_ >= seconds(1)) {
+    second_begin_ = now;
+    signatures_ = 0;
+  }
+  ++signatures_;
+  if (signatures_ > kSignaturesPerSecond)
     return fail(Code::Exhausted, "rate limit reached for certificates; try again later");
   ++leaves_;
   return issue_leaf({context_.live.view().options().datacenter, order.service, order.public_key, context_.loop.wall(),
@@ -301,7 +337,9 @@ std::unique_ptr<env::Operation> Authority::sign(Order order, Function<void(Resul
     return signing;
   }
   create_roots([this, answer = std::move(answer)](const Result<>& created) mutable {
-    created && !can_sign() ? maintain(std::move(answer)) : answer(created);
+    // A secondary datacenter that has just received the roots still needs its intermediate certificate.
+    if (created && !can_sign()) return maintain(std::move(answer));
+    answer(created);
   });
   return signing;
 }

@@ -1,5 +1,13 @@
-// Authority: the certificate authority of the mesh on one member. Each member signs, with the key from the tree. The
-// leader also replaces certificates of the authority before they expire, and removes old roots.
+// Authority: the certificate authority (CA) of the service mesh on one member (docs/internals/formats/mesh.md).
+//
+// The CA is two replicated keys. The *roots* are the trusted root certificates, which all datacenters share. The
+// *signer* is the certificate and private key with which this datacenter signs the *leaves*, the certificates of
+// services. The primary datacenter signs with the active root. A secondary datacenter signs with an intermediate
+// certificate from the primary one. The private key is stored *sealed*: encrypted with a secret of the cluster and,
+// optionally, with a key of --ca-key-file.
+//
+// The CA is created on first use. Each member signs leaves from its own replica. The leader also renews the
+// certificates of the CA before they expire, and removes old roots.
 #pragma once
 
 #include <optional>
@@ -44,30 +52,34 @@ class Authority final : public LeafSource, private ViewObserver {
 
   mesh::Secrets secrets() const;
   bool can_sign() const;
-  bool needs_work() const;
+  bool needs_maintenance() const;
   void tick();
+  // Warns once if this member cannot unseal the signer's key.
   void check_key();
-  // Brings the keys of the authority up to date. One run serves all callers.
+  // Creates or renews the roots and the signer, as needed. A call during a run shares the result of that run.
   void maintain(Done done);
-  void store_secret();
+  void start_maintenance();
   Result<> plan(Draft& draft) const;
   Result<> plan_first_root(Draft& draft) const;
   bool needs_intermediate() const;
   void fetch_intermediate();
+  // In a secondary datacenter: waits until the roots have arrived from the primary datacenter.
   void request_roots(Done done);
+  // Commits a transaction. After a success, the view has the change when `done` runs.
   void commit(discovery::Plan plan, Done done);
-  void finish(const Result<>& result);
+  void finish_maintenance(const Result<>& result);
+  // Signs a leaf at once, within the rate limit.
   Result<mesh::Leaf> issue(const Order& order);
 
   Context& context_;
-  std::optional<mesh::Roots> roots_;  // these two follow the view
+  std::optional<mesh::Roots> roots_;  // decoded from the view after each change, as is signer_
   std::optional<mesh::Signer> signer_;
-  std::vector<Done> waiting_;  // for maintain(); not empty while it runs
-  WaitPtr request_;            // of maintain()
+  std::vector<Done> awaiting_maintenance_;  // not empty while maintain() runs
+  WaitPtr intermediate_request_;
   std::vector<Done> awaiting_roots_;
   WaitPtr roots_request_;
-  std::string problem_;  // the last one that was logged
-  bool lacks_key_ = false;
+  std::string problem_;     // the last one that was logged
+  bool lacks_key_ = false;  // this member cannot unseal the signer's key
   Instant second_begin_;
   int64_t signatures_ = 0;  // since `second_begin_`
   uint64_t leaves_ = 0;

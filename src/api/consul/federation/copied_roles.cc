@@ -15,6 +15,8 @@
 namespace witan::api::consul {
 namespace {
 
+// Matches each copied role with its original by id, and records in successors_ what becomes of its name. Then rewrites
+// the names in the *holders*, the users and tokens that have these roles.
 class RoleMoves {
  public:
   RoleMoves(const auth::Tables& own, const auth::Tables& primary)
@@ -49,7 +51,8 @@ class RoleMoves {
     return role.name == auth::kRoot || role.name == auth::kAnonymousRole;
   }
 
-  // Callers without credentials cannot follow a rename, so their permissions stay in place while the name is free.
+  // A built-in role may stay and only lose its links: root always, and the anonymous role if it has permissions of etcd
+  // and the primary datacenter does not use its name. Callers without credentials would lose a renamed role.
   void follow_deletion(const auth::Role& role) {
     const auth::Role* const successor = primary_.role(role.name);
     const bool keeps_name =
@@ -67,6 +70,7 @@ class RoleMoves {
     move_role(role, name);
   }
 
+  // Frees the name of a role: deletes the role, or renames it to NAME-local-N if it has permissions of etcd.
   void release_name(auth::Role role) {
     if (role.grants.empty()) {
       change_.removed_roles.push_back(role.name);

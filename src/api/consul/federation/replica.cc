@@ -16,13 +16,16 @@ namespace {
 // A step ends after one of these limits, so that it stays below the limit of a request.
 constexpr size_t kRecordsInReplicaStep = 256;
 constexpr size_t kBytesInReplicaStep = 128 << 10;
-// The moves of roles cannot be divided. This size leaves room below the default of --max-request-bytes.
+// *Role moves* are the renames and deletions of roles, with the updates of all users and tokens that name these roles
+// (copied_roles.h). The moves must be one change. This size leaves room below the default of --max-request-bytes.
 constexpr size_t kBytesOfRoleMoves = 1 << 20;
 
+// An empty list means all datacenters.
 bool excludes(const std::vector<std::string>& datacenters, std::string_view own) {
   return !datacenters.empty() && std::ranges::count(datacenters, own) == 0;
 }
 
+// Sets `elsewhere` on the identities that are limited to other datacenters, so that they grant nothing here.
 auth::Links localized(auth::Links links, std::string_view datacenter) {
   for (auto* const identities : {&links.services, &links.nodes}) {
     for (auth::Identity& one : *identities) one.elsewhere = excludes(one.datacenters, datacenter);
@@ -48,6 +51,7 @@ void add_earlier(std::vector<Record>& later, const std::vector<Record>& earlier,
   }
 }
 
+// Removes as many matching tokens as fit into a step. Returns true if the change removes any token.
 template <class Predicate>
 bool remove_tokens_if(const std::vector<auth::Token>& tokens, auth::Change& change, Predicate is_removed) {
   for (const auth::Token& token : tokens) {
@@ -57,14 +61,14 @@ bool remove_tokens_if(const std::vector<auth::Token>& tokens, auth::Change& chan
   return !change.removed_tokens.empty();
 }
 
-// Requires that `own` needs no moves of roles.
+// Fills one change with the records that differ between `own` and `primary`. Requires that `own` needs no role moves.
 class TableStep {
  public:
   TableStep(const auth::Tables& own, const auth::Tables& primary, std::string_view datacenter, auth::Change& change)
       : own_(own), primary_(primary), datacenter_(datacenter), change_(change) {}
 
-  // Returns false if differences are left, other than new tokens. Policies come first and go last, because a rule may
-  // deny.
+  // Returns false if differences are left, other than new tokens. Policies are added first and removed last, because a
+  // token that lacks a policy with a deny rule would have too many rights between two steps.
   bool plan() {
     put_policies();
     put_roles();
@@ -75,7 +79,7 @@ class TableStep {
 
  private:
   // Counts a record, unless the step is full.
-  bool has_room(size_t bytes = 0) {
+  bool reserve_room(size_t bytes = 0) {
     is_full_ = records_ >= kRecordsInReplicaStep || bytes_ >= kBytesInReplicaStep;
     if (is_full_) return false;
     ++records_;
@@ -83,9 +87,10 @@ class TableStep {
     return true;
   }
 
-  // Revisions are those of this cluster. Returns false if the record is unchanged.
+  // Replaces the primary's revisions in `wanted` by revisions of this cluster. Returns false if the record then equals
+  // `present`, and so needs no write.
   template <class Record>
-  bool adopt(Record& wanted, const Record* present) const {
+  bool set_revisions(Record& wanted, const Record* present) const {
     wanted.created = present != nullptr ? present->created : change_.next_revision();
     wanted.modified = present != nullptr ? present->modified : 0;
     if (present != nullptr && wanted == *present) return false;
@@ -96,9 +101,10 @@ class TableStep {
   void put_policies() {
     for (auth::Policy policy : primary_.policies) {
       policy.elsewhere = excludes(policy.datacenters, datacenter_);
-      if (adopt(policy, own_.policy(policy.id)) && has_room(3 * policy.source.size() + policy.description.size())) {
-        change_.put.policies.push_back(std::move(policy));
-      }
+      const bool differs = set_revisions(policy, own_.policy(policy.id));
+      // An estimate: the record holds the compiled rules beside their source text.
+      const size_t bytes = 3 * policy.source.size() + policy.description.size();
+      if (differs && reserve_room(bytes)) change_.put.policies.push_back(std::move(policy));
     }
   }
 
@@ -106,6 +112,8 @@ class TableStep {
   void put_roles() {
     for (const auth::Role& theirs : primary_.roles) {
       const auth::Role* const present = own_.role(theirs.name);
+      // is_copied() means that a role has links. A role without links belongs to etcd's API, and is not replicated. But
+      // a copy whose original has lost all links is still updated, and gets a dummy link that marks it as a copy.
       if (!is_copied(theirs) && (present == nullptr || !is_copied(*present))) continue;
       auth::Role role =
           present != nullptr ? *present : auth::Role{.name = theirs.name, .created = change_.next_revision()};
@@ -116,28 +124,32 @@ class TableStep {
       role.description = theirs.description;
       role.links = std::move(links);
       role.modified = change_.next_revision();
-      if (has_room(auth::encode(auth::Tables{.roles = {role}}).size())) change_.put.roles.push_back(std::move(role));
+      if (reserve_room(auth::encode(auth::Tables{.roles = {role}}).size()))
+        change_.put.roles.push_back(std::move(role));
     }
   }
 
-  // A change creates at most one token (auth::User).
+  // A change creates at most one token, because the revision of the creation identifies the token as an owner of
+  // leases.
   void put_tokens() {
-    bool creates = false;
+    bool has_new_token = false;
     for (const auth::Token& theirs : primary_.tokens) {
       const auth::Token* const present = own_.token(theirs.accessor);
-      if (present != nullptr ? present->local : creates) continue;
+      if (present != nullptr && present->local) continue;
+      if (present == nullptr && has_new_token) continue;
       auth::Token token = theirs;
       token.links = localized(std::move(token.links), datacenter_);
       if (!own_.settings.enabled && has_global_secret(token)) token.secret = auth::hashed_secret(token.secret);
-      if (!adopt(token, present) || !has_room(auth::encode(auth::Tables{.tokens = {token}}).size())) continue;
-      creates |= present == nullptr;
+      if (!set_revisions(token, present) || !reserve_room(auth::encode(auth::Tables{.tokens = {token}}).size()))
+        continue;
+      has_new_token |= present == nullptr;
       change_.put.tokens.push_back(std::move(token));
     }
   }
 
   void remove_policies() {
     for (const auth::Policy& policy : own_.policies) {
-      if (primary_.policy(policy.id) == nullptr && has_room()) change_.removed_policies.push_back(policy.id);
+      if (primary_.policy(policy.id) == nullptr && reserve_room()) change_.removed_policies.push_back(policy.id);
     }
   }
 
@@ -186,6 +198,8 @@ void omit_logins(auth::Tables& shared) {
   }
 }
 
+// Deleted tokens come first, so that no other difference delays a revocation. Role moves come next. The remaining
+// differences join the moves if all of them fit into the step.
 bool plan_table_step(const auth::Tables& own, const auth::Tables& primary, std::string_view datacenter,
                      auth::Change& change) {
   // A token that was created again with its old accessor must not inherit the leases of the deleted token.
@@ -202,7 +216,7 @@ bool plan_table_step(const auth::Tables& own, const auth::Tables& primary, std::
   }
   const size_t bytes = auth::encode(moves).size();
   if (bytes > kBytesOfRoleMoves) {
-    // Later steps copy these tokens again.
+    // Shrinks the moves by deleting the global tokens that they would update. Later steps copy these tokens again.
     if (remove_tokens_if(moves.put.tokens, change, has_global_secret)) return true;
   }
   const auth::Tables moved = auth::apply_change(own, moves);
@@ -211,6 +225,7 @@ bool plan_table_step(const auth::Tables& own, const auth::Tables& primary, std::
     change = std::move(moves);
     return true;
   }
+  // Merges the moves into `change`. A record of `change` wins, because the record was planned on top of the moves.
   change.removed_roles = std::move(moves.removed_roles);
   change.put.users = std::move(moves.put.users);
   add_earlier(change.put.roles, moves.put.roles, &auth::Role::name);
@@ -238,6 +253,7 @@ bool plan_revocation_step(const auth::Tables& own, auth::Change& change) {
 
 bool is_shared_key(std::string_view key) { return key == mesh::kRootsKey || key.starts_with(mesh::kConfigEntries); }
 
+// Records the primary's trust domain once, writes the keys that differ, and deletes the keys that the primary lacks.
 bool plan_key_step(Draft& draft, const wire::TextMap& primary) {
   const View& view = draft.view();
   size_t records = 0;

@@ -1,4 +1,9 @@
-// The data that a secondary datacenter copies from the primary one, and the steps that make its own data equal. No I/O.
+// Replication from the primary datacenter to a secondary one: ACL policies, roles and global tokens, config entries,
+// and the root certificates of the mesh. No I/O; the Replicator fetches the data and commits the changes.
+//
+// The functions compare the primary's data with the secondary's own data. The difference can exceed the size of one
+// request, so each call plans one bounded *step*. The caller commits the step, and calls again until nothing is left. A
+// *global* token is valid in all datacenters. A *local* token belongs to one datacenter, and is never copied.
 #pragma once
 
 #include <cstdint>
@@ -9,7 +14,8 @@
 
 namespace witan::api::consul {
 
-// Earlier releases would copy a role without links, and never delete it.
+// The links of a role are its policies and identities. WithLinks is for a secondary datacenter of an earlier release,
+// which would copy a role without links but never delete the copy.
 enum class SharedRoles : uint8_t { WithLinks, All };
 // Returns the policies, the roles and the global tokens. Users, grants and settings stay in their cluster.
 auth::Tables shared_tables(const auth::Tables& tables, SharedRoles roles = SharedRoles::WithLinks);
@@ -28,10 +34,12 @@ bool plan_hashing_step(const auth::Tables& own, auth::Change& change);
 // Removes the global tokens. The anonymous token stays, because its rules may deny.
 bool plan_revocation_step(const auth::Tables& own, auth::Change& change);
 
-// Has the trust domain of the primary datacenter from which this one has copied. An operator may delete the key.
+// Stores the mesh's trust domain, a random name that identifies the primary datacenter from which the data was copied.
+// An operator deletes the key to accept another primary datacenter.
 inline constexpr std::string_view kPrimaryKey = "/witan/primary";
 
-// Keeps a primary datacenter that has lost its data from erasing the copy. Error: Refused, with the next steps.
+// Checks that the primary datacenter still has the trust domain of kPrimaryKey, so that a primary datacenter that has
+// lost its data cannot erase the copy. Error: Refused, with advice for the operator.
 Result<> check_lineage(const View& view, const wire::TextMap& primary);
 
 // True for the roots and the config entries.

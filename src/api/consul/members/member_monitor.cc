@@ -13,7 +13,8 @@ namespace witan::api::consul {
 namespace {
 
 constexpr Duration kMemberMonitorTick = seconds(1);
-constexpr Duration kChangePatience = seconds(3);
+// A change of the members is retried for this long, to outlast an election or another change.
+constexpr Duration kChangeRetryLimit = seconds(3);
 constexpr Duration kChangeRetry = milliseconds(100);
 
 Error error_of_change(node::MemberFailure failure) {
@@ -39,7 +40,8 @@ Error error_of_change(node::MemberFailure failure) {
   return {Code::Unavailable, "No cluster leader"};
 }
 
-// Clients of etcd and ZooKeeper must see no key and no revision of a registry that has no user.
+// True if Consul's API has stored any data. Otherwise no failure check is written, because a cluster that serves only
+// etcd or ZooKeeper must not show keys and revisions that its clients have not caused.
 bool registry_is_used(const View& view) {
   const std::string_view prefixes[] = {registry::kSettings, registry::kServices,  registry::kChecks,
                                        registry::kNodes,    discovery::kSessions, view.kv_root()};
@@ -82,7 +84,7 @@ void MemberMonitor::observe(Function<void(const std::vector<Contact>&)> done) {
 }
 
 void MemberMonitor::change(node::MemberChange change, Function<void(Result<>)> done, const Author& author) {
-  change_until(context_.loop.now() + kChangePatience, author, std::move(change), std::move(done));
+  change_until(context_.loop.now() + kChangeRetryLimit, author, std::move(change), std::move(done));
 }
 
 void MemberMonitor::change_until(Instant deadline, const Author& author, node::MemberChange change,
@@ -90,9 +92,10 @@ void MemberMonitor::change_until(Instant deadline, const Author& author, node::M
   auto changed = [this, deadline, author, change, done = std::move(done)](const auto& result) mutable {
     if (result) return done(Result<>());
     const Instant now = context_.loop.now();
-    const bool passes =
+    const bool is_transient =
         result.error() == node::MemberFailure::ChangeInProgress || result.error() == node::MemberFailure::NoLeader;
-    if (!passes || now >= deadline || author.requester.may_have_left()) return done(error_of_change(result.error()));
+    if (!is_transient || now >= deadline || author.requester.may_have_left())
+      return done(error_of_change(result.error()));
     context_.loop.call_at(now + kChangeRetry,
                           guard_.wrap([this, deadline, author, change, done = std::move(done)]() mutable {
                             change_until(deadline, author, std::move(change), std::move(done));
@@ -113,6 +116,7 @@ void MemberMonitor::call(const env::Address& address, const Blob& request, Durat
 
 // ---- The work of each second
 
+// Collects the keys of failure checks as they appear, so that a tick need not scan the catalog.
 void MemberMonitor::on_key(std::string_view key) {
   if (!key.ends_with(kFailureCheck)) return;
   const registry::CheckPtr check = context_.live.view().catalog().check_at(key);
@@ -127,7 +131,9 @@ void MemberMonitor::on_membership() {
 }
 
 void MemberMonitor::wake() {
-  if (!std::exchange(ticking_, true)) timer_.start(Duration::zero(), [this] { tick(); });
+  if (ticking_) return;
+  ticking_ = true;
+  timer_.start(Duration::zero(), [this] { tick(); });
 }
 
 void MemberMonitor::tick() {
@@ -137,27 +143,29 @@ void MemberMonitor::tick() {
     if (view.ready()) {
       for (const std::string& key : failure_checks_) departures_.on_failure_check(view.catalog().check_at(key)->node);
       departures_.tick();
-      correct_checks();
+      update_failure_checks();
       if (setup_.address) maintain_own_record();
       if (setup_.address && setup_.peers != nullptr) invite_silent_members();
     }
-    ticking_ = members_.size() != 1 || !failure_checks_.empty() || departures_.has_work() ||
-               (setup_.address && !address_is_listed_);
+    // A single member has no peers to watch, so its timer stops until the next wake().
+    const bool must_update_address = setup_.address && !address_is_listed_;
+    ticking_ = members_.size() != 1 || !failure_checks_.empty() || departures_.has_work() || must_update_address;
     if (ticking_) timer_.start(kMemberMonitorTick, [this] { tick(); });
   });
 }
 
-// Between kContactLimit and kFailureSilence a check stays as it is, so that a new leader does not revive a dead member.
-// Each member also deletes its own check, because the next leader may run without a registry.
-MemberMonitor::Corrections MemberMonitor::corrections(const View& view) const {
+// A failure check is written after kFailureSilence, and deleted only if the member was heard within kContactLimit.
+// Otherwise the check stays as it is, because a new leader counts all silences from zero and must not revive a dead
+// member. Each member also deletes its own check, because the next leader may not serve Consul's API.
+MemberMonitor::CheckUpdates MemberMonitor::needed_check_updates(const View& view) const {
   const std::vector<Contact> none;
   const std::vector<Contact>& contacts = context_.live.is_leader() ? contacts_.list() : none;
-  // Members may have equal names.
+  // Members may have equal names, and then share one check. The result is also true if no member has the name.
   const auto all_named = [&](const std::string& name, auto holds) {
     return std::ranges::all_of(
         contacts, [&](const Contact& one) { return !absl::EqualsIgnoreCase(one.member.name, name) || holds(one); });
   };
-  Corrections out;
+  CheckUpdates out;
   for (const Contact& contact : contacts) {
     const std::string& name = contact.member.name;
     const bool silent = all_named(name, [](const Contact& one) { return one.silence >= kFailureSilence; });
@@ -165,26 +173,29 @@ MemberMonitor::Corrections MemberMonitor::corrections(const View& view) const {
   }
   for (const std::string& key : failure_checks_) {
     const registry::CheckPtr check = view.catalog().check_at(key);
+    // The check of a removed server stays until its node is deleted, because the check records that work across
+    // restarts.
     if (!check || departures_.is_pending(check->node)) continue;
     const bool back_or_removed = !contacts.empty() && all_named(check->node, std::mem_fn(&Contact::healthy));
-    if (back_or_removed || absl::EqualsIgnoreCase(check->node, view.options().name)) out.ended.push_back(key);
+    if (back_or_removed || absl::EqualsIgnoreCase(check->node, view.options().name)) out.obsolete.push_back(key);
   }
   return out;
 }
 
-void MemberMonitor::correct_checks() {
-  const Corrections needed = corrections(context_.live.view());
-  if (correcting_ || (needed.failed.empty() && needed.ended.empty())) return;
-  const auto planned = std::make_shared<Corrections>();
+// The updates are computed again in each attempt of the transaction, because the view may have changed by then.
+void MemberMonitor::update_failure_checks() {
+  const CheckUpdates needed = needed_check_updates(context_.live.view());
+  if (updating_checks_ || (needed.failed.empty() && needed.obsolete.empty())) return;
+  const auto planned = std::make_shared<CheckUpdates>();
   const auto plan = [this, planned](Draft& draft) -> Result<> {
-    *planned = corrections(draft.view());
+    *planned = needed_check_updates(draft.view());
     for (const std::string& name : planned->failed) TRY(put_check(draft, failure_check(name)));
-    for (const std::string& key : planned->ended) draft.erase(key);
+    for (const std::string& key : planned->obsolete) draft.erase(key);
     return {};
   };
-  correcting_ = true;
+  updating_checks_ = true;
   context_.committer.run(plan, guard_.wrap([this, planned](const Result<>& committed) {
-    correcting_ = false;
+    updating_checks_ = false;
     if (!committed) return;
     for (const std::string& name : planned->failed) {
       context_.log.warn("member {} is silent, so its instance of the service consul is critical", name);
@@ -192,14 +203,16 @@ void MemberMonitor::correct_checks() {
   }));
 }
 
-// A learner promotes itself, so that a learner of the operator stays a learner.
+// The learner asks for its promotion, and not the leader, so that a learner that an operator has added stays a learner.
+// A spare is a learner that waits to replace a failed voter, and does not ask.
 void MemberMonitor::maintain_own_record() {
   const auto self = std::ranges::find(members_, member_.member_id(), &node::MemberInfo::id);
   if (changing_own_record_ || self == members_.end() || self->name.empty()) return;
   const env::Address& wanted = members_.size() == 1 ? setup_.address_if_alone : *setup_.address;
   const std::string listed = listed_address(*self);
   address_is_listed_ = address_is_listed_ || listed == wanted.text() || listed == setup_.address->text();
-  if (address_is_listed_ && (!self->is_learner || self->is_spare)) return;
+  const bool wants_promotion = self->is_learner && !self->is_spare;
+  if (address_is_listed_ && !wants_promotion) return;
   const std::string goal = address_is_listed_ ? "a voter" : "listed at " + wanted.text();
   changing_own_record_ = true;
   change(address_is_listed_ ? node::MemberChange(node::PromoteMember{self->id})
@@ -207,12 +220,14 @@ void MemberMonitor::maintain_own_record() {
          [this, goal](const Result<>& changed) {
            changing_own_record_ = false;
            if (changed) return context_.log.info("this server is {} now", goal);
-           if (std::exchange(last_complaint_, changed.error().message) == changed.error().message) return;
-           context_.log.warn("this server is not {} yet: {}", goal, last_complaint_);
+           if (last_warning_ == changed.error().message) return;
+           last_warning_ = changed.error().message;
+           context_.log.warn("this server is not {} yet: {}", goal, last_warning_);
          });
 }
 
-// A server that has lost its disk learns of the cluster from this request, even if its only seed is its own address.
+// Sends the leader's address to each silent member, and ignores the answers. A server that has lost its disk finds the
+// cluster by this request, even if the only address that it is configured to join is its own.
 void MemberMonitor::invite_silent_members() {
   for (const Contact& contact : contacts_.list()) {
     const Result<env::Address> address = env::parse_address(listed_address(contact.member));

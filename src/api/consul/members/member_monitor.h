@@ -1,6 +1,14 @@
-// MemberMonitor: the work of a member's registry on the membership. Once a second, the leader writes and deletes the
-// checks of failed members (failure.h), and a server with MemberSetup::address maintains its own record. No member is
-// removed here, but the node of a removed server is deleted (departures.h).
+// MemberMonitor: keeps Consul's catalog in step with the Raft membership. Consul detects failed servers by gossip.
+// Witan has no gossip, and uses the time since the leader last heard each member (contacts.h).
+//
+// The monitor runs on each member that serves Consul's API (the "registry"). Once a second:
+//  * The leader gives each silent member a critical health check, the *failure check* (failure.h), and deletes the
+//    check when the member is back.
+//  * The catalog node of a removed server is deleted (departures.h). The monitor's tick never removes a member.
+//  * A server with MemberSetup::address corrects its own address in the membership, and promotes itself to a voter.
+//    As the leader, such a server also sends its address to the silent members, so that they can join again.
+//
+// The endpoints for operators use the monitor to list, change and call members.
 #pragma once
 
 #include <list>
@@ -18,7 +26,7 @@
 
 namespace witan::api::consul {
 
-// The listed peer address: "host:port".
+// The member's peer address in the membership, as "host:port"; empty if there is no valid address.
 std::string listed_address(const node::MemberInfo& member);
 
 class MemberMonitor final : private ViewObserver {
@@ -41,19 +49,21 @@ class MemberMonitor final : private ViewObserver {
     MemberClient client;
     std::unique_ptr<env::Operation> operation;
   };
-  struct Corrections {
-    std::vector<std::string> failed;  // names
-    std::vector<std::string> ended;   // keys of checks
+  struct CheckUpdates {
+    std::vector<std::string> failed;    // names of the members that need a failure check
+    std::vector<std::string> obsolete;  // keys of the failure checks to delete
   };
 
   void on_key(std::string_view key) override;
   void on_membership() override;
 
+  // Starts the ticks if they have stopped.
   void wake();
   void tick();
   void change_until(Instant deadline, const Author& author, node::MemberChange change, Function<void(Result<>)> done);
-  Corrections corrections(const View& view) const;
-  void correct_checks();
+  CheckUpdates needed_check_updates(const View& view) const;
+  void update_failure_checks();
+  // Takes one step on this server's entry in the membership: first the address, then the promotion.
   void maintain_own_record();
   void invite_silent_members();
 
@@ -65,10 +75,10 @@ class MemberMonitor final : private ViewObserver {
   std::vector<node::MemberInfo> members_;  // of the last observation
   std::set<std::string> failure_checks_;   // keys; may include deleted ones
   bool ticking_ = false;                   // false while a single member has nothing to do
-  bool correcting_ = false;                // the committer has the corrections
+  bool updating_checks_ = false;           // a transaction of update_failure_checks() is in flight
   bool changing_own_record_ = false;
   bool address_is_listed_ = false;  // stays true, because an operator may list the next address before a restart
-  std::string last_complaint_;
+  std::string last_warning_;        // so that a repeated error is logged once
   std::list<Call> calls_;
   env::Timer timer_;
   Guard guard_;

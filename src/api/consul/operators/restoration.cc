@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "api/consul/members/failure.h"
+#include "foundation/base/check.h"
 
 namespace witan::api::consul {
 namespace {
@@ -17,44 +18,57 @@ using RecordKind = ArchiveRecord::Kind;
 constexpr size_t kRestoreRecords = 256;
 constexpr size_t kRestoreBytes = 128 << 10;
 constexpr size_t kRestoreLeases = 16;
+// The search for keys to delete may visit more keys, because a key that stays adds nothing to the transaction.
+constexpr size_t kRestoreScannedKeys = 4 * kRestoreRecords;
+// An estimate of how often a key occurs in the compares and writes of a transaction.
+constexpr size_t kCopiesOfRestoredKey = 8;
+// Consul's default lock-delay.
 constexpr Duration kLeastRestoreDelay = seconds(15);
 
-bool has_living_origin(std::string_view value) {
+// True if a client agent or a configuration file has registered the catalog record `value`.
+bool is_from_agent_or_file(std::string_view value) {
   if (value.empty() || value.size() > registry::kMaxValue) return false;
   const std::string origin = wire::JsonDocument(value).root()["origin"].text();
   return origin == registry::kOriginAgent || origin.starts_with(registry::kOriginFile);
 }
 
 // True if a client with a lease, a client agent or the files of a process keep the key up to date.
-bool has_living_owner(RecordKind kind, const Cell& cell) {
+bool is_maintained_by_owner(RecordKind kind, const Cell& cell) {
   if (kind == RecordKind::Session) return false;
-  return cell.lease != store::LeaseId(0) || (kind < RecordKind::Entry && has_living_origin(cell.value));
+  const bool is_catalog_record = kind < RecordKind::Entry;
+  return cell.lease != store::LeaseId(0) || (is_catalog_record && is_from_agent_or_file(cell.value));
 }
 
-// The holder does not know that it loses the lock, and may rely on the TTL of its session.
-void delay_taken_lock(Draft& draft, const Entry& entry) {
+// Keeps all sessions from acquiring a lock that the restore takes from its holder. The holder does not know of the
+// loss, and may rely on the TTL of its session, so the delay covers that time, up to kMaxLockDelay.
+void start_lock_delay(Draft& draft, const Entry& entry) {
   const SessionPtr holder = draft.view().session(entry.attributes.session);
   const Duration delay =
       std::max({kLeastRestoreDelay, entry.attributes.release.lock_delay, holder ? lease_time_of(*holder) : Duration()});
   draft.put(below(kLockDelays, entry.key), wire::duration_text(std::min(delay, kMaxLockDelay)));
 }
 
-// A lock never passes from one session to another, and a lock-delay stays in force.
+// Restores a KV entry with its attributes: the flags, the session that holds the lock, and the LockIndex. The holder in
+// the snapshot regains the lock only if the lock is free, no lock-delay runs, and the session exists.
 void restore_entry(Draft& draft, const std::string& key, const ArchiveRecord& record, store::Revision least_index) {
   const Entry entry = read_entry(draft, key);
-  if (has_living_owner(RecordKind::Entry, entry.cell)) return;
+  if (is_maintained_by_owner(RecordKind::Entry, entry.cell)) return;
   const Attributes& present = entry.attributes;
   Attributes wanted = discovery::decode_attributes(record.attributes);
-  const bool taken = !present.session.empty() && present.session != wanted.session;
-  if (taken) delay_taken_lock(draft, entry);
+  const bool evicts_holder = !present.session.empty() && present.session != wanted.session;
+  if (evicts_holder) start_lock_delay(draft, entry);
   if (!wanted.session.empty() && wanted.session != present.session) {
-    if (taken || draft.get(below(kLockDelays, key)) || !draft.get(session_key(wanted.session))) {
+    const bool must_be_free =
+        evicts_holder || draft.get(below(kLockDelays, key)) || !draft.get(session_key(wanted.session));
+    if (must_be_free) {
+      // As at the end of the session, the entry is deleted or only loses its holder.
       if (wanted.release.deletes) return delete_entry(draft, key);
       wanted = {wanted.flags, wanted.lock_index};
     } else if (present.lock_index > wanted.lock_index) {
       wanted.lock_index = present.lock_index + 1;
     }
   }
+  // The LockIndex counts acquisitions and never falls, because clients use it as a fencing token.
   wanted.lock_index = std::max(wanted.lock_index, present.lock_index);
   const bool is_equal = entry.cell && entry.cell.value.view() == record.value && present == wanted;
   if (is_equal && entry.cell.modified >= least_index.value) return;
@@ -62,10 +76,10 @@ void restore_entry(Draft& draft, const std::string& key, const ArchiveRecord& re
   wanted == Attributes() ? draft.erase(below(kAttributes, key)) : draft.put(below(kAttributes, key), encode(wanted));
 }
 
-// A measured status is newer than the snapshot. An old status must not end sessions either, because their locks would
-// miss delay_taken_lock().
+// An existing check keeps its status in two cases. A measured status is newer than the snapshot. And if sessions depend
+// on the check, an old critical status would end them and free their locks without start_lock_delay().
 Result<> restore_check(Draft& draft, registry::Check check) {
-  if (check.id == kFailureCheck) return {};
+  if (check.id == kFailureCheck) return {};  // the MemberMonitor maintains this check
   const std::optional<registry::Check> present = find_check(draft, check.node, check.id);
   if (present && (check.probe.kind != registry::CheckKind::Manual || !draft.view().dependents(key_of(check)).empty())) {
     check.status = present->status;
@@ -75,20 +89,21 @@ Result<> restore_check(Draft& draft, registry::Check check) {
 }
 
 Result<> restore_catalog_record(Draft& draft, const std::string& key, const ArchiveRecord& record) {
-  if (has_living_origin(record.value) || has_living_owner(record.kind, draft.get(key))) return {};
+  if (is_from_agent_or_file(record.value) || is_maintained_by_owner(record.kind, draft.get(key))) return {};
   if (record.kind == RecordKind::Node) return put_node(draft, TRY(registry::decode_node({key}, record.value)));
   if (record.kind == RecordKind::Check) return restore_check(draft, TRY(registry::decode_check({key}, record.value)));
   const registry::Service service = TRY(registry::decode_service({key}, record.value));
   // The id may belong to an instance of another service now.
   const auto present = find_service(draft, service.node, service.id);
-  if (present && has_living_owner(record.kind, draft.get(present->source.key))) return {};
+  if (present && is_maintained_by_owner(record.kind, draft.get(present->source.key))) return {};
   return put_service(draft, service);
 }
 
-void delete_unsaved(Draft& draft, RecordKind kind, const std::string& key) {
-  if (has_living_owner(kind, draft.get(key))) return;
+// Deletes a key that the snapshot lacks.
+void delete_extra_key(Draft& draft, RecordKind kind, const std::string& key) {
+  if (is_maintained_by_owner(kind, draft.get(key))) return;
   if (kind == RecordKind::Entry) {
-    if (const Entry entry = read_entry(draft, key); !entry.attributes.session.empty()) delay_taken_lock(draft, entry);
+    if (const Entry entry = read_entry(draft, key); !entry.attributes.session.empty()) start_lock_delay(draft, entry);
     return delete_entry(draft, key);
   }
   if (kind == RecordKind::Session) return draft.erase_with_lease(key);
@@ -102,9 +117,10 @@ void delete_unsaved(Draft& draft, RecordKind kind, const std::string& key) {
 Duration lease_time_of(const Session& session) { return 2 * wire::parse_duration(session.ttl).value_or(Duration()); }
 
 Result<> Restoration::plan(Draft& draft) {
-  planned_ = at_;
-  draft.get(registry::kSettings);
-  if (at_.phase == Phase::Mark) {
+  CHECK(!finished());
+  planned_ = committed_;
+  draft.get(registry::kSettings);  // the read makes the commit conflict with a change of the KV root
+  if (committed_.phase == Phase::Mark) {
     mark_ = fmt::format("{:016x}", draft.rng().next());
     kv_root_ = draft.view().kv_root();
     draft.put(kRestoreMark, mark_);
@@ -113,8 +129,8 @@ Result<> Restoration::plan(Draft& draft) {
   }
   if (draft.get(kRestoreMark).value.view() != mark_) return fail(Code::Refused, "another restore has begun");
   if (draft.view().kv_root() != kv_root_) return fail(Code::Refused, "the root of the KV entries has changed");
-  if (at_.phase == Phase::Write) return plan_writes(draft);
-  if (at_.phase == Phase::Delete) {
+  if (committed_.phase == Phase::Write) return plan_writes(draft);
+  if (committed_.phase == Phase::Delete) {
     plan_deletions(draft);
   } else {
     draft.erase(kRestoreMark);
@@ -129,15 +145,16 @@ Result<> Restoration::plan_writes(Draft& draft) {
        ++planned_.record) {
     const ArchiveRecord& record = records_[planned_.record];
     const std::string key = below(prefix_of(record.kind, kv_root_), record.key);
-    bytes += record.bytes() + 8 * key.size();  // a key is in several compares and writes
-    const bool full = planned_.record - at_.record == kRestoreRecords || bytes > kRestoreBytes ||
+    bytes += record.bytes() + kCopiesOfRestoredKey * key.size();
+    const bool full = planned_.record - committed_.record == kRestoreRecords || bytes > kRestoreBytes ||
                       draft.leases().grants.size() + draft.leases().renewals.size() >= kRestoreLeases;
-    if (full && planned_.record > at_.record) return {};
+    // A transaction takes at least one record, so that a large record cannot stop the progress.
+    if (full && planned_.record > committed_.record) return {};
     if (record.kind == RecordKind::Entry) {
       restore_entry(draft, key, record, least_index_);
     } else if (record.kind == RecordKind::Session) {
       write_session(draft, record);
-    } else if (record.kind > RecordKind::Entry) {
+    } else if (record.kind > RecordKind::Entry) {  // a config entry or a prepared query
       draft.put_if_different(key, record.value);
     } else {
       TRY(restore_catalog_record(draft, key, record));
@@ -147,40 +164,46 @@ Result<> Restoration::plan_writes(Draft& draft) {
   return {};
 }
 
+// An existing session keeps its remaining time. A restored session starts with its whole TTL.
 void Restoration::write_session(Draft& draft, const ArchiveRecord& record) const {
   const std::string key = below(kSessions, record.key);
   if (draft.get(key)) return;
   const SessionPtr session = discovery::decode_session({key}, record.value);
   const Duration lease_time = lease_time_of(*session);
-  // Only the failure of its client agent would end such a session, and that agent is gone.
+  // A session without a TTL relies on the health check of its client agent to end. If the snapshot has that check and
+  // the catalog does not, the agent is gone, and the restored session would hold its locks forever.
   const std::string health = registry::check_key(session->node, registry::kMemberCheck);
-  if (lease_time == Duration::zero() && std::ranges::count(session->checks(), registry::kMemberCheck) > 0 &&
-      find(RecordKind::Check, health.substr(registry::kChecks.size())) != nullptr && !draft.get(health)) {
-    return;
-  }
+  const bool ends_with_agent =
+      lease_time == Duration::zero() && std::ranges::count(session->checks(), registry::kMemberCheck) > 0;
+  const bool snapshot_has_agent = find(RecordKind::Check, health.substr(registry::kChecks.size())) != nullptr;
+  if (ends_with_agent && snapshot_has_agent && !draft.get(health)) return;
   draft.put(key, record.value, lease_time);
 }
 
+// Continues the scan over the keys of one kind. After the last key, moves to the previous kind.
 void Restoration::plan_deletions(Draft& draft) {
-  const std::string_view prefix = prefix_of(at_.kind, kv_root_);
+  const std::string_view prefix = prefix_of(committed_.kind, kv_root_);
   size_t seen = 0;
   size_t bytes = 0;
-  for (const auto& [key, version] : draft.view().keys_in({below(prefix, at_.key), prefix_range(prefix).end})) {
+  for (const auto& [key, version] : draft.view().keys_in({below(prefix, committed_.key), prefix_range(prefix).end})) {
     const std::string_view rest = key.view().substr(prefix.size());
-    if (++seen > 4 * kRestoreRecords || bytes > kRestoreBytes) {
+    ++seen;
+    if (seen > kRestoreScannedKeys || bytes > kRestoreBytes) {
       planned_.key = rest;
       return;
     }
     // An unreadable key is no data of Consul's API, and may be the parent of a znode.
-    if (find(at_.kind, rest) != nullptr || !ArchiveRecord{at_.kind, rest, version->value, {}}.is_valid()) continue;
-    delete_unsaved(draft, at_.kind, std::string(key.view()));
-    bytes += 8 * key.size() + kRestoreBytes / kRestoreRecords;
+    if (find(committed_.kind, rest) != nullptr || !ArchiveRecord{committed_.kind, rest, version->value, {}}.is_valid())
+      continue;
+    delete_extra_key(draft, committed_.kind, std::string(key.view()));
+    // The second term limits a transaction to kRestoreRecords deletions.
+    bytes += kCopiesOfRestoredKey * key.size() + kRestoreBytes / kRestoreRecords;
   }
   planned_.key.clear();
-  if (at_.kind == RecordKind::Node) {
+  if (committed_.kind == RecordKind::Node) {
     planned_.phase = Phase::Unmark;
   } else {
-    planned_.kind = static_cast<RecordKind>(static_cast<int>(at_.kind) - 1);
+    planned_.kind = static_cast<RecordKind>(static_cast<int>(committed_.kind) - 1);
   }
 }
 

@@ -1,5 +1,14 @@
-// Restoration: makes the data of Consul's API equal to the records of an archive, in transactions of bounded size.
-// docs/internals/formats/consul-snapshot.md has the rules.
+// Restoration: `consul snapshot restore` in a running cluster. The store also holds the data of etcd and ZooKeeper, so
+// the store is not replaced. Ordinary transactions of bounded size make Consul's keys equal to the snapshot's records:
+//
+//   Mark    writes a random id to kRestoreMark. Each later transaction compares the id, so a newer restore stops this
+//   one. Write   writes the records in their order: nodes, services, checks, sessions, KV entries, config entries,
+//   queries. Delete  deletes the keys that the snapshot lacks. The order is reversed, because later kinds depend on
+//   earlier kinds. Unmark  deletes kRestoreMark.
+//
+// The caller repeats plan(), a commit and advance() until finished(). Clients keep running meanwhile. So a key that a
+// running process maintains is left alone, and a lock never passes directly from one session to another.
+// docs/internals/formats/consul-snapshot.md has all rules.
 #pragma once
 
 #include <cstddef>
@@ -14,25 +23,25 @@ namespace witan::api::consul {
 // Exists from the first transaction of a restore to its last.
 inline constexpr std::string_view kRestoreMark = "/witan/restore";
 
-// Zero for a session without a lease.
+// Twice the session's TTL, after which Consul expires a session. Zero for a session without a TTL.
 Duration lease_time_of(const Session& session);
 
 class Restoration {
  public:
-  // `records` are those of an ArchiveReader, which must outlive this object.
-  // An entry whose index is below `least_index` is written even if it equals its record.
+  // `records` are those of an ArchiveReader, which must outlive this object. A KV entry whose ModifyIndex is below
+  // `least_index` is written even if the entry equals its record, so that the entry gets a new index.
   Restoration(std::span<const ArchiveRecord> records, store::Revision least_index)
       : records_(records), least_index_(least_index) {}
 
-  // Fills the draft of the next transaction. May run again after a conflict.
+  // Fills the draft of the next transaction. May run again after a conflict. Requires !finished().
   Result<> plan(Draft& draft);
   // Continues after the last plan, whose draft was committed.
-  void advance() { at_ = planned_; }
-  bool started() const { return at_.phase != Phase::Mark; }
+  void advance() { committed_ = planned_; }
+  bool started() const { return committed_.phase != Phase::Mark; }
   // False if another restore has begun. Requires started().
   bool is_current(const View& view) const { return cell_of(view.find(kRestoreMark)).value.view() == mark_; }
-  bool has_only_its_mark_left() const { return at_.phase == Phase::Unmark; }
-  bool finished() const { return at_.phase == Phase::Done; }
+  bool has_only_its_mark_left() const { return committed_.phase == Phase::Unmark; }
+  bool finished() const { return committed_.phase == Phase::Done; }
 
  private:
   enum class Phase : uint8_t { Mark, Write, Delete, Unmark, Done };
@@ -52,8 +61,8 @@ class Restoration {
   const store::Revision least_index_;
   std::string mark_;
   std::string kv_root_;
-  Position at_;
-  Position planned_;
+  Position committed_;  // each plan() starts here
+  Position planned_;    // the position after the draft of the last plan()
 };
 
 }  // namespace witan::api::consul
