@@ -1,6 +1,13 @@
-// Access: access control in a client agent. It keeps the mode of the cluster and the tokens that have registered
-// services across restarts, and fetches the rights of tokens from a member. It also decides which last answers a token
-// may still get.
+// Access: access control in a client agent. An agent has no ACL tables, so this class holds three things:
+//
+//  * The *mode* of the cluster: access control is off, or allows or denies by default. The mode arrives in the answer
+//    to each *report*, the agent's heartbeat (presence.h), and is saved on disk.
+//  * The *registrars*: the tokens that have registered services here. They are saved too, because a member demands
+//    their rights whenever the agent publishes these services.
+//  * A cache of the rights of each token, which are fetched from a member. The cache keeps serving during an outage.
+//
+// The class also decides which *last answers* a token may get: the responses that the agent has saved for an outage
+// (last_answers.h). A refusal is *final* if the member had current tables. Only a final refusal revokes a token.
 #pragma once
 
 #include <cstdint>
@@ -57,9 +64,9 @@ class Access final : public api::consul::RemoteAccess {
   std::optional<ReadRights> read_rights(const std::string& token) const;
   // True if the token may still get an answer that was read with `rights`.
   bool may_reuse(const std::string& token, const ReadRights& rights) const;
-  // A member has finally refused the token itself. Drops its rights and its last answers.
+  // Call after a final refusal of the token itself. Drops the token's rights and last answers.
   void revoke(const std::string& token);
-  // A member has finally refused one request of the token, whose rights are therefore fetched again.
+  // Call after a final refusal of one request. Fetches the token's rights again, because they may have changed.
   void recheck(const std::string& token);
 
   api::consul::AccessMode mode() const override { return mode_; }
@@ -73,34 +80,36 @@ class Access final : public api::consul::RemoteAccess {
   void keep_registrar(const std::string& token) override;
 
  private:
-  struct Known {
+  // `rights` has three states: the fetched rights; the error Refused, for a revoked token; or the error Unavailable,
+  // while no member has given a verdict.
+  struct CacheEntry {
     bool is_revoked() const { return !rights && rights.error().code == Code::Refused; }
     bool has_verdict() const { return rights || is_revoked(); }
 
     Result<discovery::Clearance> rights =
         fail(Code::Unavailable, "No cluster leader has told the rights of this token");
-    int64_t expires_at_ms = 0;  // 0: never
-    Instant fresh_until;
-    Instant fetched_at;       // when a member last gave `rights`
-    bool is_current = false;  // the last fetch has succeeded at a member with a leader
-    uint64_t used = 0;
+    int64_t expires_at_ms = 0;                // 0: never
+    Instant fresh_until;                      // a later use starts a new fetch
+    Instant fetched_at;                       // when a member last gave `rights`
+    bool is_current = false;                  // the last fetch has succeeded at a member with a leader
+    uint64_t last_use = 0;                    // the value of uses_ at the last look-up
     std::unique_ptr<env::Operation> request;  // null unless a fetch is in progress
     std::vector<Task> waiting;                // for `request`
   };
 
   // Marks the entry as used. Returns null for an overlong token, or if all entries are being fetched.
-  Known* find_or_add(const std::string& token);
+  CacheEntry* find_or_add(const std::string& token);
   // A consistent fetch gets its answer from a member that is up to date.
   enum class Read : uint8_t { Stale, Consistent };
-  void fetch(const std::string& token, Known& known, Read read = Read::Stale);
-  void on_fetched(const std::string& token, Known& known, Read read, const Result<wire::Http1Answer>& answer);
+  void fetch(const std::string& token, CacheEntry& entry, Read read = Read::Stale);
+  void on_fetched(const std::string& token, CacheEntry& entry, Read read, const Result<wire::Http1Answer>& answer);
   // Drops the last answers that the token has read with other rights than its present ones.
   void drop_outdated_answers(const std::string& token);
-  // Delays the next fetch, and runs the waiting tasks, which may drop `known`.
-  void end_fetch(Known& known);
+  // Delays the next fetch, and runs the waiting tasks, which may drop `entry`.
+  void end_fetch(CacheEntry& entry);
   bool has_expired(int64_t expires_at_ms) const;
   // Whether the rights are too old to be used during an outage (acl.down_policy).
-  bool is_denied_by_down_policy(const Known& known) const;
+  bool is_denied_by_down_policy(const CacheEntry& entry) const;
   // The records of the file.
   Records contents() const;
 
@@ -112,9 +121,9 @@ class Access final : public api::consul::RemoteAccess {
   api::consul::AccessMode mode_ = api::consul::AccessMode::Off;
   bool on_trial_ = false;
   TrialSender trial_sender_{link_};
-  wire::Texts registrars_;  // oldest first
-  wire::Texts defined_;     // the tokens in the files
-  std::map<std::string, Known> known_;
+  wire::Texts registrars_;   // oldest first
+  wire::Texts file_tokens_;  // the tokens in the files
+  std::map<std::string, CacheEntry> cache_;
   uint64_t uses_ = 0;
   RecordFile file_;
 };

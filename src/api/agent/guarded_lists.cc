@@ -53,6 +53,7 @@ size_t GuardedLists::apply(const std::string& key, std::string_view service, con
   if (rows.empty() && !lists_.contains(key)) return 0;  // lookups of random names displace no list
   List& list = lists_.try_emplace(key, List{registry::InstanceGuard(rule_)}).first->second;
   const bool was_keeping = list.guard.kept() > 0;
+  // Lists are filtered by rights, so answers under different rights cannot be compared.
   if (list.rights != facts.rights) {
     list.guard = registry::InstanceGuard(rule_);
     list.usable.clear();

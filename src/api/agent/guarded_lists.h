@@ -1,5 +1,6 @@
-// GuardedLists: the guard of a client agent. It applies a registry::InstanceGuard to the successive answers to one
-// request for the instances of a service, over HTTP or for DNS.
+// GuardedLists: protects the clients of an agent from a sudden loss of many instances of a service, which is often a
+// false alarm (docs/learn/guard.md). A *list* is the series of answers to one request, over HTTP or for DNS. Each list
+// has a registry::InstanceGuard, which decides whether lost instances are *kept*: shown as healthy for a limited time.
 #pragma once
 
 #include <cstddef>
