@@ -1,4 +1,5 @@
-// The field by which a request asks for the reserve (core/serving/reserve.h). etcd does not have this field.
+// The field by which a request asks for the *reserve*: extra space above the memory quota, for clients that must write
+// in order to free memory (core/serving/reserve.h). etcd does not have this field.
 #pragma once
 
 #include <cstdint>

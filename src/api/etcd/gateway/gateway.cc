@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "api/etcd/gateway/routes.h"
+#include "foundation/base/check.h"
 
 namespace witan::api::etcd {
 namespace {
@@ -12,14 +13,15 @@ namespace {
 using wire::GrpcStatus;
 using wire::StreamId;
 
-// JSON in the session above which responses wait unconverted, because these share their values with the store.
+// Limits of the unsent JSON in the session. Further responses wait as protobuf, which costs little memory because the
+// messages share their values with the store.
 constexpr size_t kJsonOfStream = size_t{256} << 10;
 constexpr size_t kJsonOfConnection = size_t{8} << 20;
 // Bytes of unfinished requests on one connection; the limit of gRPC's streams.
 constexpr size_t kMaxGatewayInput = size_t{64} << 20;
 // Requests of a stream that one turn converts: about 1 ms.
 constexpr int kRequestsInTurn = 64;
-// JSON that takes as long.
+// This much JSON also takes about 1 ms. Larger input waits in the fair queue of Parts::turns.
 constexpr size_t kLargeJson = size_t{64} << 10;
 
 wire::PlainAnswer json_answer(int status, std::string body, bool continues = false) {
@@ -30,6 +32,7 @@ wire::PlainAnswer error_answer(const Status& status) {
   return json_answer(http_status_of(status.code), unary_error_json(status));
 }
 
+// Returns the HTTP error for a request that cannot become a call.
 std::optional<wire::PlainAnswer> refusal_of(const wire::PlainRequest& request) {
   if (find_gateway_route(request.path) == nullptr) return error_answer({GrpcStatus::NotFound, "Not Found"});
   // Any web page can make a browser post to any address, and browsers then send this header.
@@ -67,7 +70,7 @@ Gateway::~Gateway() {
 }
 
 // Every callback may end and remove a call, so the call is looked up again after each.
-Gateway::Call* Gateway::open_call(StreamId stream) {
+Gateway::Call* Gateway::find_open_call(StreamId stream) {
   const auto found = calls_.find(stream);
   return found == calls_.end() || found->second.end ? nullptr : &found->second;
 }
@@ -93,7 +96,7 @@ void Gateway::on_call(const wire::PlainRequest& request) {
 }
 
 void Gateway::on_body(StreamId stream, std::string_view bytes) {
-  Call* const call = open_call(stream);
+  Call* const call = find_open_call(stream);
   if (call == nullptr || call->input_done) return;
   input_bytes_ -= call->input.memory();
   call->input.feed(bytes);
@@ -103,34 +106,36 @@ void Gateway::on_body(StreamId stream, std::string_view bytes) {
 }
 
 void Gateway::on_body_end(StreamId stream) {
-  if (Call* const call = open_call(stream)) call->body_ended = true;
+  if (Call* const call = find_open_call(stream)) call->body_ended = true;
   read(stream);
 }
 
 void Gateway::read(StreamId stream) {
-  Call* const call = open_call(stream);
+  Call* const call = find_open_call(stream);
   if (call == nullptr || call->awaits_turn) return;
   if (call->input.memory() <= kLargeJson) return read_now(stream);
   call->awaits_turn = true;
   ++awaited_turns_;
   parts_.session.pause_reading(stream, true);
   Task convert = guard_.wrap([this, stream] {
+    CHECK(awaited_turns_ > 0);
     --awaited_turns_;
-    if (Call* const open = open_call(stream)) open->awaits_turn = false;
+    if (Call* const open = find_open_call(stream)) open->awaits_turn = false;
     read_now(stream);
     parts_.on_output();
   });
   auto slice = [convert = std::move(convert)]() mutable {
     convert();
-    return true;
+    return true;  // the work has only this slice
   };
   parts_.turns.add(std::move(slice), {}, parts_.sender);
 }
 
-// The requests of a client wait while its responses do, so that unread responses do not pile up.
+// Delivers up to kRequestsInTurn requests, and continues in a later turn. The session reads more of the body only when
+// no complete request is left. Requests also wait while responses do, so that unread responses do not pile up.
 void Gateway::read_now(StreamId stream) {
   for (int count = 0; count < kRequestsInTurn; ++count) {
-    Call* const call = open_call(stream);
+    Call* const call = find_open_call(stream);
     if (call == nullptr || call->input_done) return;
     if (call->paused || !call->output.empty()) return parts_.session.pause_reading(stream, true);
     const Result<bool> more = read_one(stream, *call);
@@ -146,11 +151,11 @@ void Gateway::read_now(StreamId stream) {
 }
 
 void Gateway::read_later(StreamId stream) {
-  Call* const call = open_call(stream);
+  Call* const call = find_open_call(stream);
   if (call == nullptr || call->read_posted) return;
   call->read_posted = true;
   parts_.loop.post(guard_.wrap([this, stream] {
-    if (Call* const open = open_call(stream)) open->read_posted = false;
+    if (Call* const open = find_open_call(stream)) open->read_posted = false;
     read(stream);
     parts_.on_output();
   }));
@@ -162,16 +167,18 @@ Result<bool> Gateway::read_one(StreamId stream, Call& call) {
   const std::optional<std::string_view> json = TRY(call.input.next());
   if (!json && !call.input.is_inside_object()) release_input(call);
   if (!json && !call.body_ended) return false;
+  // From here on, there is a complete request or the body has ended.
   if (call.input.is_inside_object()) return fail(Code::Invalid, "unexpected EOF");
   const std::string message = json ? TRY(message_of_json(*call.types.request, *json)) : std::string();
   if (message.size() > parts_.max_message) {
     return fail(Code::Exhausted,
                 fmt::format("grpc: received message larger than max ({} vs. {})", message.size(), parts_.max_message));
   }
-  const bool is_last = call.input_done = !json || !call.types.many_requests;
+  const bool is_last = !json || !call.types.many_requests;
+  call.input_done = is_last;
   if (is_last) release_input(call);
   if (json || !call.types.many_requests) parts_.calls.on_message(stream, message);
-  if (is_last && open_call(stream) != nullptr) parts_.calls.on_half_close(stream);
+  if (is_last && find_open_call(stream) != nullptr) parts_.calls.on_half_close(stream);
   return !is_last;
 }
 
@@ -181,13 +188,14 @@ void Gateway::release_input(Call& call) {
 }
 
 void Gateway::pause_reading(StreamId stream, bool paused) {
-  if (std::exchange(calls_.at(stream).paused, paused) && !paused) read_later(stream);
+  const bool was_paused = std::exchange(calls_.at(stream).paused, paused);
+  if (was_paused && !paused) read_later(stream);
 }
 
 // ---- Responses ----------------------------------------------------------------------------------
 
 void Gateway::send_message(StreamId stream, Chain&& message) {
-  Call* const call = open_call(stream);
+  Call* const call = find_open_call(stream);
   if (call == nullptr) return;
   call->output_bytes += message.size();
   if (!call->types.many_responses) waiting_answers_ += message.size();
@@ -197,7 +205,7 @@ void Gateway::send_message(StreamId stream, Chain&& message) {
 }
 
 void Gateway::finish(StreamId stream, const Status& status) {
-  Call* const call = open_call(stream);
+  Call* const call = find_open_call(stream);
   if (call == nullptr) return;
   call->end = status;
   if (call->tag != 0) parts_.calls.on_ended(call->tag, status.code);
@@ -219,11 +227,16 @@ void Gateway::write(StreamId stream) {
     waiting_.insert(stream);
   } else if (call.end) {
     write_end(stream, call);
-    forget(stream);
+    remove_call(stream);
   }
 }
 
+// Converts and sends the next slice of the oldest response. The first slice of a call also sends the HTTP headers.
+//
+//   body of a unary call:  MESSAGE
+//   body of a stream:      {"result":MESSAGE}\n{"result":MESSAGE}\n...
 void Gateway::write_slice(StreamId stream, Call& call) {
+  CHECK(!call.output.empty());
   const bool is_stream = call.types.many_responses;
   JsonOutput& message = call.output.front();
   std::string text = is_stream && !message.begun() ? R"({"result":)" : "";
@@ -233,7 +246,7 @@ void Gateway::write_slice(StreamId stream, Call& call) {
   if (!is_stream) waiting_answers_ -= before - message.left();
   if (!converted) {
     drop_output(call);
-    // The handler may be the caller, so it learns of the end in a later turn.
+    // on_cancel() is posted, because this code may run inside the handler's own call of send_message().
     if (!call.end) parts_.loop.post(guard_.wrap([this, stream] { parts_.calls.on_cancel(stream); }));
     call.end = {GrpcStatus::Internal, "witan: the response has no JSON form: " + converted.error().message};
     return;
@@ -246,7 +259,8 @@ void Gateway::write_slice(StreamId stream, Call& call) {
   parts_.session.answer_plain(stream, json_answer(200, std::move(text), call.responding));
 }
 
-// The session ignores these calls if the response is complete already.
+// An error sets the HTTP status if no headers are written yet, and is otherwise only appended to the body. A unary
+// response of one slice is complete already, and the session then ignores answer_plain().
 void Gateway::write_end(StreamId stream, Call& call) {
   const Status end = call.end.value_or(Status());
   std::string text;
@@ -265,7 +279,7 @@ void Gateway::resume() {
 }
 
 void Gateway::on_writable(StreamId stream) {
-  const Call* const call = open_call(stream);
+  const Call* const call = find_open_call(stream);
   if (call == nullptr || !call->output.empty()) return;
   if (!call->input_done) read_later(stream);
   parts_.calls.on_writable(stream);
@@ -274,17 +288,17 @@ void Gateway::on_writable(StreamId stream) {
 // ---- The end of a call --------------------------------------------------------------------------
 
 void Gateway::fail_call(StreamId stream, const Status& status) {
-  if (open_call(stream) == nullptr) return;
+  if (find_open_call(stream) == nullptr) return;
   finish(stream, status);
   parts_.calls.on_cancel(stream);
 }
 
 void Gateway::on_cancel(StreamId stream) {
   if (!has(stream)) return;
-  const Call* const call = open_call(stream);
+  const Call* const call = find_open_call(stream);
   const bool was_open = call != nullptr;
   if (was_open && call->tag != 0) parts_.calls.on_ended(call->tag, GrpcStatus::Cancelled);
-  forget(stream);
+  remove_call(stream);
   if (was_open) parts_.calls.on_cancel(stream);
 }
 
@@ -294,7 +308,7 @@ void Gateway::drop_output(Call& call) {
   call.output.clear();
 }
 
-void Gateway::forget(StreamId stream) {
+void Gateway::remove_call(StreamId stream) {
   Call& call = calls_.at(stream);
   parts_.loop.cancel(call.deadline);
   input_bytes_ -= call.input.memory();

@@ -1,5 +1,12 @@
-// Gateway: etcd's JSON gateway on one connection. It converts the plain calls below /v3/ into the callbacks of gRPC
-// calls, and their answers into JSON, so that both protocols share all handlers, gates and limits.
+// Gateway: etcd's JSON gateway on one connection. It presents the plain (not gRPC) HTTP requests below /v3/ to the gRPC
+// handler as gRPC calls, so that both protocols share all handlers, access checks and limits.
+//
+//   session -> on_body() -> Call::input  -> read():  JSON to protobuf -> handler
+//   session <- write(): protobuf to JSON <- Call::output <- send_message() <- handler
+//
+// The *session* is the HTTP connection. Responses stay in protobuf until the session's buffer has room, and a call with
+// waiting responses reads no further requests. So a slow client cannot fill the memory with JSON. Long conversions are
+// spread over *turns*, the iterations of the event loop, so that other connections are served in between.
 #pragma once
 
 #include <cstddef>
@@ -33,11 +40,11 @@ class Gateway final : public wire::PlainCallHandler {
   struct Parts {
     env::Loop& loop;
     wire::GrpcServerConnection& session;
-    wire::GrpcHandler& calls;  // gets the calls, by the rules of its class
-    Task on_output;            // a task of the gateway may have given output to the session
+    wire::GrpcHandler& calls;  // the handler; gets the same callbacks as for gRPC
+    Task on_output;            // runs after a timer or task of the gateway, so that the owner sends the output
     size_t max_message = 0;
-    env::Turns& turns;  // converts large requests
-    std::string_view sender;
+    env::Turns& turns;        // converts large requests
+    std::string_view sender;  // the client's name in the fair queue of `turns`
   };
 
   // The references must outlive the gateway.
@@ -63,17 +70,17 @@ class Gateway final : public wire::PlainCallHandler {
   struct Call {
     RpcTypes types;
     JsonInput input;
-    uint32_t tag = 0;
+    uint32_t tag = 0;  // set by the handler; if not 0, the handler gets on_ended()
     env::TimerId deadline = 0;
-    bool paused = false;
-    bool read_posted = false;
-    bool awaits_turn = false;
-    bool body_ended = false;
-    bool input_done = false;  // on_half_close was called
+    bool paused = false;       // by the handler
+    bool read_posted = false;  // a task of read_later() is pending
+    bool awaits_turn = false;  // a conversion is queued in Parts::turns
+    bool body_ended = false;   // the whole HTTP body has arrived
+    bool input_done = false;   // on_half_close was called
     std::deque<JsonOutput> output{};
     size_t output_bytes = 0;      // sum of left() over `output`
-    bool responding = false;      // the session has the head of a response that continues
-    std::optional<Status> end{};  // follows `output`; no callback follows
+    bool responding = false;      // the HTTP headers are written, and the body continues
+    std::optional<Status> end{};  // the final status, which is sent after `output`
   };
 
   // wire::PlainCallHandler
@@ -83,20 +90,23 @@ class Gateway final : public wire::PlainCallHandler {
   void on_cancel(wire::StreamId stream) override;
   void on_writable(wire::StreamId stream) override;
 
-  Call* open_call(wire::StreamId stream);
+  // Returns null if the call is removed or has its final status.
+  Call* find_open_call(wire::StreamId stream);
   // Converts the input of a call: at once, or in the turn of the sender if the input is large.
   void read(wire::StreamId stream);
   void read_now(wire::StreamId stream);
   void read_later(wire::StreamId stream);
   Result<bool> read_one(wire::StreamId stream, Call& call);
   void release_input(Call& call);
+  // Ends a call with an error of the gateway: the client gets `status`, and the handler gets on_cancel().
   void fail_call(wire::StreamId stream, const Status& status);
   bool has_room(wire::StreamId stream) const;
+  // Converts responses while the session has room. Removes the call after its final status is written.
   void write(wire::StreamId stream);
   void write_slice(wire::StreamId stream, Call& call);
   void write_end(wire::StreamId stream, Call& call);
   void drop_output(Call& call);
-  void forget(wire::StreamId stream);
+  void remove_call(wire::StreamId stream);
 
   Parts parts_;
   std::map<wire::StreamId, Call> calls_;

@@ -58,7 +58,9 @@ Result<> JsonOutput::next(std::string& out) {
   return {};
 }
 
-// Closes a message, opens a large nested message, or converts some elements of one field.
+// Protobuf's library converts only whole messages. But any run of encoded fields is a valid message of the same type,
+// so a run is converted alone, and its values are cut out of the resulting JSON.
+// One step closes a message, opens a large nested message, or converts some elements of one field.
 Result<> JsonOutput::step(std::string& out) {
   const Level level = levels_.back();
   if (position_ == level.end) {
@@ -89,6 +91,8 @@ Result<> JsonOutput::step(std::string& out) {
   return {};
 }
 
+// Writes the text before a value of the field `number`: a comma within a list, or else the end of the previous field
+// and the name of the new field.
 void JsonOutput::begin_value(int number, std::string& out) {
   Level& level = levels_.back();
   if (level.field != number && level.in_list) out += ']';
@@ -99,6 +103,7 @@ void JsonOutput::begin_value(int number, std::string& out) {
   out.append(1, '"').append(field.name()).append(level.in_list ? "\":[" : "\":");
 }
 
+// Returns the next bytes of the message in one piece, without consuming them.
 std::string_view JsonOutput::look(size_t bytes) {
   if (bytes > ahead_.size()) {
     Chain more;
