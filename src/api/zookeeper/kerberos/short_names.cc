@@ -45,6 +45,11 @@ std::string rewrite_of_java(std::string_view text) {
 
 }  // namespace
 
+// One rule of Kerberos' auth_to_local. The condition and the substitution are optional:
+//
+//   RULE:[components:format](condition)s/replaced/rewrite/g
+//
+// RULE:[2:$1@$0](.*@CORP)s/@.*// formats the principal kafka/host1@CORP as kafka@CORP, and shortens that to kafka.
 struct ShortNames::Rule {
   // `parts` are the realm and the components.
   std::optional<std::string> apply(const std::vector<std::string>& parts) const {
@@ -111,6 +116,8 @@ Result<ShortNames> ShortNames::parse(NameSettings settings) {
   return names;
 }
 
+// A principal is name[/host]@REALM. The first rule that matches decides; a null rule is DEFAULT. The principal stays
+// whole if no rule matches, or if the result is no simple name.
 std::string ShortNames::id_of(const std::string& principal) const {
   static const RE2 form(R"(([^/@\\]+)(?:/([^/@\\]+))?@([^/@\\]+))");
   std::string first;
