@@ -1,4 +1,12 @@
-// Archiver: copies the log of a cluster into an archive, and decides when a full backup is due (core B).
+// Archiver: continuous backup. It copies the Raft log of a cluster into a folder, and decides when a full backup is due
+// (docs/internals/core.md, section B). A full backup and the entries after it restore any later state (replay.h):
+//
+//   full backup at 100 | entries 101-140 | entries 141-190 | gap 191-500 | entries 501-530 | full backup at 520 | ...
+//
+// A *gap* records entries that the cluster had deleted before they were copied. A new full backup must follow.
+// A *history* is one timeline of the log. Its random number is in the cluster's state and in each file name. A cluster
+// that was restored or has lost entries uses log indexes again, and so begins a new history.
+// A *note* is a write of the archiver to the cluster, which sets that number or reports how recent the archive is.
 #pragma once
 
 #include <cstdint>
@@ -27,7 +35,8 @@ class Archiver {
   Archiver(const Folder& folder, Cluster& cluster, Options options)
       : folder_(folder), cluster_(cluster), options_(std::move(options)), rng_(options_.seed) {}
 
-  // Error: Refused, if the keys do not fit the newest file, so that no archive has plain and encrypted files.
+  // Error: Refused, if the encryption keys do not fit the newest file, so that no archive mixes plain and encrypted
+  // files.
   Result<> check_keys() const;
   // Writes all new entries into one file. After an error, the next call continues at the same place.
   Result<> follow();
@@ -49,9 +58,9 @@ class Archiver {
   bool is_complete() const { return full_ && full_->end.index >= chain_start_; }
 
  private:
-  enum class Copied : uint8_t { All, LogIsCut, LogDiffers };
+  enum class CopyResult : uint8_t { All, LogCompacted, LogDiverged };
 
-  // Returns the state of the cluster as the end of a file, and sets now_.
+  // Returns the cluster's history, applied index and digest, in the form that ends a file. Sets now_.
   Result<FileEnd> read_position();
   // Replaces the number of the cluster's history.
   Result<> begin_history(uint64_t present);
@@ -59,9 +68,10 @@ class Archiver {
   Result<> resume(const FileEnd& position);
   // Reads a full backup and the files that continue it. Reports the first damage. Error: Unavailable, for the
   // outage of a bucket.
-  Result<bool> is_whole(const Files& files, const FileName& full) const;
+  Result<bool> is_intact(const Files& files, const FileName& full) const;
   void set_full(const FileName& full);
-  Result<Copied> copy_entries(FileEnd position);
+  // Writes the entries after end() and up to `position` into one file. Only the result All advances end().
+  Result<CopyResult> copy_entries(FileEnd position);
   Result<> record_gap(FileEnd position);
   // Tells the cluster how recent the archive is.
   Result<> note_progress();
@@ -71,14 +81,14 @@ class Archiver {
   const Options options_;
   Rng rng_;
 
-  FileEnd end_;
+  FileEnd end_;  // the state after the last archived entry
   uint64_t first_index_ = 0;
   uint64_t chain_start_ = 0;            // the archive has all entries from here to end_
-  std::optional<FileName> full_;        // the newest one
-  std::optional<uint64_t> full_bytes_;  // the size of its file, from the first successful look
+  std::optional<FileName> full_;        // the newest full backup
+  std::optional<uint64_t> full_bytes_;  // its first known size, to detect a truncation
   WallTime now_;                        // of the last read_position()
-  WallTime noted_;
-  WallTime full_failed_;
+  WallTime last_note_at_;
+  WallTime full_failed_at_;
   int full_failures_ = 0;  // in a row
 };
 

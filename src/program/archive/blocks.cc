@@ -17,6 +17,12 @@ namespace witan::archive {
 
 namespace {
 
+// The format of a file, with sizes in bytes. Each crc is the CRC-32C of the file so far, without the earlier crcs.
+//
+//   header:      "WITANARC" | format (4) | salt (16) | proof of the key (16) | crc (4)
+//   each block:  length (4) | crc (4) | kind (1) and zstd frame, encrypted together | crc (4)
+//
+// The last block has the kind 'E' and holds the FileEnd. A file without encryption has zeros as salt and proof.
 constexpr std::string_view kMagic = "WITANARC";
 constexpr uint32_t kFormat = 1;
 constexpr size_t kSaltBytes = 16;
@@ -28,13 +34,14 @@ constexpr char kEndBlock = 'E';
 std::string key_of_file(std::string_view secret, std::string_view salt) {
   return auth::keyed_digest(secret, std::string("witan archive ").append(salt));
 }
+// Lets a reader choose among its keys, and tell a wrong key from a damaged file.
 std::string proof_of_key(std::string_view key) { return auth::keyed_digest(key, "proof").substr(0, kSaltBytes); }
 // A key for each block, so that a block is valid only at its place.
 std::string key_of_block(std::string_view key, uint64_t number) {
   return auth::keyed_digest(key, std::to_string(number));
 }
 
-// Memory follows the real output, and not a size in the frame.
+// The buffer grows with the real output, so that a false size in the frame cannot cause a huge allocation.
 Result<std::string> decompress(std::string_view frame) {
   const std::unique_ptr<ZSTD_DCtx, decltype(&ZSTD_freeDCtx)> context(ZSTD_createDCtx(), ZSTD_freeDCtx);
   std::string plain;

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <span>
 #include "core/store/stamp_lead.h"
+#include "foundation/base/check.h"
 #include "foundation/proto/etcd/archive.pb.h"
 #include "program/archive/blocks.h"
 #include "program/archive/full_backup.h"
@@ -13,7 +14,8 @@ namespace witan::archive {
 
 namespace {
 
-int64_t measure_of(const Point& point, Target target) {
+// Returns the index, revision or time of `point`, whichever is comparable with target.value.
+int64_t coordinate_of(const Point& point, Target target) {
   switch (target.kind) {
     case Target::Kind::Index: return static_cast<int64_t>(point.index);
     case Target::Kind::Revision: return point.revision;
@@ -22,9 +24,11 @@ int64_t measure_of(const Point& point, Target target) {
   return point.stamp.ms;
 }
 
-// Further entries may have the same stamp.
+// True if the target may lie after `point`. For a time this includes an equal stamp, because further entries may have
+// the same stamp, and the target is the last of them.
 bool may_precede(const Point& point, Target target) {
-  return target.kind == Target::Kind::Time ? point.stamp.ms <= target.value : measure_of(point, target) < target.value;
+  return target.kind == Target::Kind::Time ? point.stamp.ms <= target.value
+                                           : coordinate_of(point, target) < target.value;
 }
 
 // Returns the clock of the member when the archiver began to copy a file of entries; nullopt if the file is unreadable.
@@ -39,6 +43,8 @@ std::optional<WallTime> copy_time_of(const Folder& folder, const FileName& file)
   return time;
 }
 
+// Applies files of entries to `store`, up to the index `limit`. Advances `found` with each entry until the target is
+// reached, so that `found` ends as the index of the target.
 struct EntryReplay {
   store::Store& store;
   Target target;
@@ -51,9 +57,11 @@ struct EntryReplay {
     if (!is_valid) return fail(Code::Corrupt, "a block has no entries");
     uint64_t index = page.first();
     for (const std::string& command : page.commands()) {
+      // A file may overlap the full backup or the previous file.
       if (index > store.applied_index() && index <= limit) TRY(apply(index, command));
       ++index;
     }
+    // Completes the compactions that the entries have begun, which a server does in the background.
     while (store.compact_step(SIZE_MAX)) {
     }
     return {};
@@ -63,19 +71,20 @@ struct EntryReplay {
     if (index != store.applied_index() + 1)
       return fail(Code::Corrupt, fmt::format("the entry before {} is missing", index));
     const bool was_before = may_precede(point_of(store), target);
-    if (bytes.empty()) {
+    if (bytes.empty()) {  // an entry of Raft without a command for the store
       store.advance(index);
     } else {
       const store::Command command = TRY(store::decode(bytes));
       store.apply(index, command, false);
     }
-    if (was_before && measure_of(point_of(store), target) <= target.value) found = index;
+    if (was_before && coordinate_of(point_of(store), target) <= target.value) found = index;
     return {};
   }
 
   Result<> apply_file(const Folder& folder, const FileName& file) {
     const FileEnd end = TRY(read_blocks(folder, file, [this](std::string_view block) { return apply_page(block); }));
-    if (limit < file.end.index || (point_of(store) == file.end && store.digest() == end.digest)) return {};
+    const bool stopped_inside_file = limit < file.end.index;
+    if (stopped_inside_file || (point_of(store) == file.end && store.digest() == end.digest)) return {};
     return fail(Code::Corrupt, fmt::format("the entries of {} do not give the state that the cluster had",
                                            folder.path_of(file.text())));
   }
@@ -85,19 +94,22 @@ struct EntryReplay {
 
 Files Replayer::path_to(Target target) const {
   const auto full = std::find_if(files_.rbegin(), files_.rend(), [&](const FileName& file) {
-    return file.kind == FileName::Kind::Full && measure_of(file.end, target) <= target.value;
+    return file.kind == FileName::Kind::Full && coordinate_of(file.end, target) <= target.value;
   });
   if (full == files_.rend()) return {};
   Files path = {*full};
   for (const FileName& file : continuation_of(files_, *full)) {
     if (may_precede(path.back().end, target)) path.push_back(file);
   }
-  return measure_of(path.back().end, target) >= target.value ? path : Files();
+  return coordinate_of(path.back().end, target) >= target.value ? path : Files();
 }
 
-// A file that was copied before the target, but has a later stamp, proves that the stamps would select too old a state.
-// Such files follow the target, behind those of the time in which the clock itself was wrong. The search doubles its
-// steps, because an archive can have 100,000 files.
+// An age refers to the real time, but the target is found by stamps. If the stamps were an hour ahead, "ten minutes
+// ago" would select the state of 70 minutes ago. Two observations reveal such a lead:
+//  1. The newest stamp is ahead of the present time, which is the target plus its age.
+//  2. A file was copied before the target time, but ends with a stamp after the target time.
+// The files of case 2 need not be the first files after the target, because a file shows no lead while the clock itself
+// is wrong. The search reads only the 1st, 2nd, 4th, 8th... file, because an archive can have 100,000 files.
 Result<> Replayer::check_age(Target target) const {
   if (!target.age_ms || files_.empty()) return {};
   const store::StampLead present =
@@ -116,23 +128,26 @@ Result<> Replayer::check_age(Target target) const {
   return {};
 }
 
-// Only the end of a file has a digest. So a first replay checks the whole last file, and a second one stops within it.
+// Only the end of a file has a digest. So a first replay checks the whole last file and finds the index of the target,
+// and a second replay stops at that index. A replay that meets a damaged file excludes the file, and the loop tries
+// another path.
 Result<std::unique_ptr<store::Store>> Replayer::restore(Target target) {
   TRY(check_age(target));
   for (Files path = path_to(target); !path.empty(); path = path_to(target)) {
     uint64_t found = 0;
     std::unique_ptr<store::Store> store = TRY(replay(path, target, UINT64_MAX, found));
     if (store != nullptr && store->applied_index() != found) {
-      store.reset();
+      store.reset();  // so that only one state is in memory
       store = TRY(replay(path, target, found, found));
     }
     if (store != nullptr) return store;
   }
-  return unreachable(target);
+  return out_of_range_error(target);
 }
 
 Result<std::unique_ptr<store::Store>> Replayer::replay(const Files& path, Target target, uint64_t limit,
                                                        uint64_t& found) {
+  CHECK(!path.empty());
   const FileName& full = path.front();
   const auto show = [&](uint64_t index) {
     progress_("replaying the archive", index - full.end.index, path.back().end.index - full.end.index);
@@ -140,14 +155,14 @@ Result<std::unique_ptr<store::Store>> Replayer::replay(const Files& path, Target
   show(full.end.index);
   Result<std::unique_ptr<store::Store>> store = load_full(folder_, full);
   if (!store) {
-    TRY(set_aside(full, store.error()));
+    TRY(exclude_file(full, store.error()));
     return nullptr;
   }
   found = full.end.index;
   EntryReplay entries{**store, target, limit, found};
   for (const FileName& file : std::span(path).subspan(1)) {
     if (const Result<> applied = entries.apply_file(folder_, file); !applied) {
-      TRY(set_aside(file, applied.error()));
+      TRY(exclude_file(file, applied.error()));
       return nullptr;
     }
     show(file.end.index);
@@ -155,7 +170,9 @@ Result<std::unique_ptr<store::Store>> Replayer::replay(const Files& path, Target
   return store;
 }
 
-Result<> Replayer::set_aside(const FileName& file, const Error& error) {
+// A missing file is no damage if the retention has deleted the file. A new listing shows how far the retention has
+// come.
+Result<> Replayer::exclude_file(const FileName& file, const Error& error) {
   if (error.code != Code::Corrupt && error.code != Code::NotFound) return error;
   if (error.code == Code::NotFound && file.end.index >= retained_from_) TRY(list_again(file.history));
   if (error.code == Code::NotFound && file.end.index < retained_from_) {
@@ -167,11 +184,11 @@ Result<> Replayer::set_aside(const FileName& file, const Error& error) {
   return {};
 }
 
-Error Replayer::unreachable(Target target) const {
+Error Replayer::out_of_range_error(Target target) const {
   std::string before;
   std::string after;
   for (const Window& window : windows()) {
-    if (measure_of(window.last, target) < target.value) {
+    if (coordinate_of(window.last, target) < target.value) {
       before = text_of(window.last);
     } else if (after.empty()) {
       after = text_of(window.first);
@@ -192,6 +209,7 @@ Result<Files> Replayer::list_again(uint64_t history) {
   const auto oldest = std::ranges::find_if(files, [this](const FileName& file) {
     if (file.kind != FileName::Kind::Full) return false;
     const Result<uint64_t> bytes = size_of(folder_, file);
+    // The outage of a bucket does not show that the file was deleted.
     return bytes || bytes.error().code == Code::Unavailable;
   });
   if (oldest != files.end()) retained_from_ = oldest->end.index;
@@ -206,10 +224,13 @@ void Replayer::find_missing_files() {
       damage_.push_back(fmt::format("the files with the entries {} to {} of the history {:016x} are missing",
                                     reached + 1, file.after, file.history));
     }
+    // Only the first full backup counts, because a later one does not replace the entries before it.
     if (file.kind != FileName::Kind::Full || reached == 0) reached = std::max(reached, file.end.index);
   }
 }
 
+// Verifies the files up to the newest one that is listed now. Starts again with a new listing if the retention deletes
+// all listed full backups meanwhile.
 Result<> Replayer::verify() {
   constexpr int kAttempts = 5;
   for (int attempt = 0; !files_.empty(); ++attempt) {
@@ -222,8 +243,8 @@ Result<> Replayer::verify() {
     std::erase_if(files_, [&](const FileName& file) { return file.end.index > newest.end.index; });
     find_missing_files();
     TRY(replay_all());
-    if (!windows().empty() || !damage_.empty() || retained_from_ == 0) break;
-    // The retention has replaced all listed full backups.
+    const bool overtaken_by_retention = windows().empty() && damage_.empty() && retained_from_ != 0;
+    if (!overtaken_by_retention) break;
     retained_from_ = 0;
     files_ = TRY(list_again(newest.history));
   }
@@ -231,14 +252,15 @@ Result<> Replayer::verify() {
   return {};
 }
 
+// The first pass verifies the checksums of all files, also outside the windows. The second pass verifies the digests.
 Result<> Replayer::replay_all() {
   Files fulls;
   const Files all = files_;
   for (size_t i = 0; i < all.size(); ++i) {
     progress_("reading the files", i, all.size());
-    if (files_.empty() || all[i].after < files_.front().after) continue;  // set_aside() has dropped the file
+    if (files_.empty() || all[i].after < files_.front().after) continue;  // exclude_file() has dropped the file
     const Result<FileEnd> read = read_blocks(folder_, all[i], nullptr);
-    if (!read) TRY(set_aside(all[i], read.error()));
+    if (!read) TRY(exclude_file(all[i], read.error()));
     if (read && all[i].kind == FileName::Kind::Full) fulls.push_back(all[i]);
   }
   for (size_t i = 0; i < fulls.size(); ++i) {

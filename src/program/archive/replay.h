@@ -1,4 +1,10 @@
-// Replayer: builds the state of any moment from an archive, with the store's own code (core B3).
+// Replayer: point-in-time recovery. It loads the newest full backup at or before a target, and applies the archived log
+// entries up to the target with the store's own code (core B3). Each file ends with the digest of the cluster's state,
+// which the replayed state must match.
+//
+// A *history* is one timeline of the log (archiver.h). A *stamp* is the wall-clock time in an entry. Stamps never fall,
+// so they stay ahead of a clock that was set back. A *window* is a range of states that the files can restore. The
+// *retention* is the deletion of old files by an archiver, which may run while the replayer reads.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +20,7 @@
 
 namespace witan::archive {
 
+// The state to restore. `value` is a log index, a revision, or a Unix time in milliseconds.
 struct Target {
   enum class Kind : uint8_t {
     Index,
@@ -23,9 +30,9 @@ struct Target {
 
   Kind kind = Kind::Index;
   int64_t value = 0;
-  std::optional<int64_t> age_ms{};  // set if the time was given as an age, and so refers to a clock and not to stamps
+  std::optional<int64_t> age_ms{};  // set if the user gave the time as an age, such as "ten minutes ago"
 
-  // The end of the newest file, also if that file is useless, so that no restore silently gives an older state.
+  // The end of the newest file, even if that file cannot be restored, so that no restore silently gives an older state.
   static Target newest(const Files& files) { return {Kind::Index, static_cast<int64_t>(newest_of(files).end.index)}; }
 };
 
@@ -56,13 +63,15 @@ class Replayer {
   // Replays up to the entry `limit`, and sets `found` to the index of the target. Returns null after a damaged file.
   Result<std::unique_ptr<store::Store>> replay(const Files& path, Target target, uint64_t limit, uint64_t& found);
   // Drops a damaged or missing file from files_. Returns any other error.
-  Result<> set_aside(const FileName& file, const Error& error);
-  Error unreachable(Target target) const;
+  Result<> exclude_file(const FileName& file, const Error& error);
+  // Names the nearest states before and after the target that can be restored.
+  Error out_of_range_error(Target target) const;
   // Rejects an age if the stamps around the target were ahead of the clocks (core B8).
   Result<> check_age(Target target) const;
 
   // Lists the folder again, and sets retained_from_.
   Result<Files> list_again(uint64_t history);
+  // Adds to damage_ each range of entries that has neither a file nor the record of a gap.
   void find_missing_files();
   // Reads each of files_, and replays from each full backup to the next one.
   Result<> replay_all();
