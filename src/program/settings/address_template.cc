@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 #include <re2/re2.h>
 
+#include "foundation/base/check.h"
 #include "foundation/base/result.h"
 
 namespace witan::config {
@@ -23,7 +24,7 @@ constexpr size_t kMaxTemplate = 4096;
 
 // ---- Properties of an address
 
-// The networks with a special purpose, which go-sockaddr calls private.
+// The special-purpose networks of RFC 6890, which go-sockaddr calls private.
 constexpr std::string_view kSpecialNetworks =
     "0.0.0.0/8|10.0.0.0/8|100.64.0.0/10|127.0.0.0/8|169.254.0.0/16|172.16.0.0/12|192.0.0.0/24|192.0.2.0/24|"
     "192.88.99.0/24|192.168.0.0/16|198.18.0.0/15|198.51.100.0/24|203.0.113.0/24|240.0.0.0/4|::/127|64:ff9b::/96|"
@@ -36,7 +37,8 @@ constexpr std::pair<std::string_view, std::string_view> kNetworksOfRfcs[] = {
     {"6890", kSpecialNetworks},
 };
 
-// Returns nothing if `network` is not of the form address/bits or an address.
+// Compares the leading bits of `address` with `network`, which is "address/bits" or one address. Returns nothing if
+// `network` is malformed.
 std::optional<bool> is_in_network(const std::string& address, const std::string& network) {
   const size_t slash = network.find('/');
   const std::string base = os::ip_address_bytes(network.substr(0, slash));
@@ -44,7 +46,7 @@ std::optional<bool> is_in_network(const std::string& address, const std::string&
   if (slash != std::string::npos && !absl::SimpleAtoi(network.substr(slash + 1), &bits)) return std::nullopt;
   if (base.empty() || bits > 8 * base.size()) return std::nullopt;
   const std::string bytes = os::ip_address_bytes(address);
-  if (bytes.size() != base.size()) return false;
+  if (bytes.size() != base.size()) return false;  // IPv4 against IPv6
   for (size_t i = 0; i < bits; ++i) {
     if (((bytes[i / 8] ^ base[i / 8]) & (0x80 >> (i % 8))) != 0) return false;
   }
@@ -62,6 +64,7 @@ bool is_in_networks(const InterfaceAddress& one, std::string_view networks) {
 
 bool is_special_address(const InterfaceAddress& one) { return is_in_networks(one, kSpecialNetworks); }
 bool is_link_local(const InterfaceAddress& one) { return is_in_networks(one, "169.254.0.0/16|fe80::/10"); }
+// True if a router may forward packets of the address: the address is not link-local, loopback or unspecified.
 bool is_forwardable(const InterfaceAddress& one) {
   return !is_link_local(one) && !is_in_networks(one, "0.0.0.0/8|127.0.0.0/8|::/127");
 }
@@ -76,7 +79,7 @@ bool is_ipv6(const InterfaceAddress& one) { return one.address.contains(':'); }
 // As in go-sockaddr, an address matches if its interface has all the named flags, or if it has one of the named
 // properties. "forwardable|up" therefore includes the loopback addresses.
 Parsed<bool> matches_flags(const InterfaceAddress& one, const TemplateWords& flags) {
-  std::optional<bool> has_all;
+  std::optional<bool> has_all;  // empty if `flags` has only properties
   bool has_property = false;
   for (const std::string& flag : flags) {
     if (flag == "forwardable" || flag == "global unicast") {
@@ -95,7 +98,7 @@ Parsed<bool> matches_flags(const InterfaceAddress& one, const TemplateWords& fla
   return has_property || has_all.value_or(false);
 }
 
-// `value` is one of the alternatives of a selector.
+// `value` is one alternative: `include "rfc" "1918|6598"` has the selector rfc and two alternatives.
 Parsed<bool> matches_selector(const InterfaceAddress& one, const std::string& selector, const std::string& value) {
   if (selector == "size") return value == std::to_string(one.prefix);
   if (selector == "type") {
@@ -123,7 +126,10 @@ Parsed<bool> matches_list(const InterfaceAddress& one, const std::string& select
   return matches;
 }
 
+// `step` is {"include" or "exclude", SELECTOR, VALUE}. VALUE is a regular expression for the selectors name and
+// address, and otherwise a list with '|' between its items.
 Parsed<Interfaces> filter_interfaces(Interfaces all, const TemplateWords& step) {
+  CHECK(step.size() == 3);
   const bool include = step[0] == "include";
   const std::string selector = absl::AsciiStrToLower(step[1]);
   if (selector == "name" || selector == "address") {
@@ -144,6 +150,7 @@ Parsed<Interfaces> filter_interfaces(Interfaces all, const TemplateWords& step) 
 
 // ---- The other steps
 
+// Returns a string whose byte order is the ascending `order`. IPv4 precedes IPv6, and "0" puts a match first.
 Parsed<std::string> sort_key_of(const InterfaceAddress& one, std::string_view order) {
   if (order == "name") return one.name;
   if (order == "address") return (is_ipv6(one) ? '6' : '4') + os::ip_address_bytes(one.address);
@@ -155,12 +162,14 @@ Parsed<std::string> sort_key_of(const InterfaceAddress& one, std::string_view or
       fmt::format("the order '{}' is not supported; use name, address, default, private, size or type", order));
 }
 
-// Sorts by the last order first, and keeps the order of equal addresses.
+// `orders` is a list such as "default,-size", in which '-' means descending. One stable sort runs for each order, from
+// the last to the first, so that the first order decides and later orders break ties.
 Parsed<Interfaces> sort_interfaces(Interfaces all, const std::string& orders) {
   TemplateWords list = split_template_list(absl::AsciiStrToLower(orders), ',');
   std::ranges::reverse(list);
   for (const std::string& word : list) {
     std::string_view order = trimmed(word);
+    // A multimap keeps equal keys in the order of insertion. Reversing before and after keeps a descending sort stable.
     const bool descending = order.starts_with('-');
     if (descending || order.starts_with('+')) order.remove_prefix(1);
     if (descending) std::ranges::reverse(all);
@@ -176,8 +185,8 @@ Parsed<Interfaces> apply_template_step(Interfaces all, const TemplateWords& step
   if ((step[0] == "include" || step[0] == "exclude") && step.size() == 3)
     return filter_interfaces(std::move(all), step);
   if (step[0] == "sort" && step.size() == 2) return sort_interfaces(std::move(all), step[1]);
-  if (size_t count = 0;
-      (step[0] == "limit" || step[0] == "offset") && step.size() == 2 && absl::SimpleAtoi(step[1], &count)) {
+  const bool cuts_list = (step[0] == "limit" || step[0] == "offset") && step.size() == 2;
+  if (size_t count = 0; cuts_list && absl::SimpleAtoi(step[1], &count)) {
     const auto middle = all.begin() + static_cast<ptrdiff_t>(std::min(count, all.size()));
     return step[0] == "limit" ? Interfaces(all.begin(), middle) : Interfaces(middle, all.end());
   }
@@ -189,7 +198,11 @@ Parsed<Interfaces> apply_template_step(Interfaces all, const TemplateWords& step
 
 // ---- Pipelines
 
-// Splits the text between the braces at '|' and at spaces. A quoted word may have both.
+// Splits the text between the braces. The result has at least one step, and each step has at least one word.
+//
+//   pipeline = step { "|" step }
+//   step     = word { word }
+//   word     = bare | "quoted, where \ escapes the next character" | `quoted, without escapes`
 Parsed<std::vector<TemplateWords>> split_pipeline(std::string_view text) {
   std::vector<TemplateWords> steps(1);
   for (text = trimmed(text); !text.empty(); text = trimmed(text)) {
@@ -203,7 +216,8 @@ Parsed<std::vector<TemplateWords>> split_pipeline(std::string_view text) {
         if (first == '"' && text[end] == '\\' && end + 1 < text.size()) ++end;
         word += text[end];
       }
-      if (end++ == text.size()) return std::unexpected("a quote has no end");
+      if (end == text.size()) return std::unexpected("a quote has no end");
+      ++end;
     } else {
       end = std::min(text.find_first_of(" \t\n|\""), text.size());
       steps.back().emplace_back(text.substr(0, end));
@@ -214,7 +228,8 @@ Parsed<std::vector<TemplateWords>> split_pipeline(std::string_view text) {
   return steps;
 }
 
-// Replaces a function that returns text by the pipeline that it abbreviates.
+// Replaces a shorthand by its pipeline: GetPrivateIP means `GetPrivateInterfaces | attr "address"`. The plural forms,
+// such as GetPrivateIPs, print all addresses.
 void expand_abbreviation(std::vector<TemplateWords>& steps) {
   const TemplateWords first = steps[0];
   if (steps.size() > 1) return;
@@ -250,6 +265,7 @@ Parsed<Interfaces> run_template_source(const TemplateWords& source, Interfaces a
 }
 
 Parsed<std::string> run_pipeline(std::string_view text, const Interfaces& interfaces) {
+  // Go's trim markers, as in "{{- ... -}}", are accepted and ignored.
   if (text.starts_with("- ")) text.remove_prefix(1);
   if (text.ends_with(" -")) text.remove_suffix(1);
   std::vector<TemplateWords> steps = TRY(split_pipeline(text));
@@ -258,7 +274,9 @@ Parsed<std::string> run_pipeline(std::string_view text, const Interfaces& interf
   for (size_t i = 1; i + 1 < steps.size(); ++i) chosen = TRY(apply_template_step(std::move(chosen), steps[i]));
   const TemplateWords& last = steps.back();
   const bool joins = last[0] == "join" && last.size() == 3;
-  if ((!joins && (last[0] != "attr" || last.size() != 2)) || last[1] != "address") {
+  const bool takes_first = last[0] == "attr" && last.size() == 2;
+  const bool prints_address = (joins || takes_first) && last[1] == "address";
+  if (!prints_address) {
     return std::unexpected(R"(a pipeline must end with attr "address" or join "address" " ")");
   }
   if (chosen.empty()) return "";

@@ -18,8 +18,10 @@
 namespace witan::config {
 namespace {
 
-// A pod or a service is back sooner after an ordinary restart.
-constexpr Duration kNamesakeSilence = seconds(30);
+// A server with an empty disk replaces the member of the same name after that member was silent for this long. An
+// ordinary restart of a pod or a service takes less time.
+constexpr Duration kReplaceSameNameAfter = seconds(30);
+// Serves health probes and metrics without TLS.
 constexpr uint16_t kProbePort = 2381;
 
 template <std::string ClusterConfig::* kText>
@@ -33,13 +35,16 @@ Parsed<void> set_certificate_hosts(Config& config, std::string_view text) {
   return {};
 }
 
-// The certificate is renewed after a third of its time, which is looked at once a second.
+// The certificate is renewed after a third of its lifetime, and the renewal is checked once a second. The minimum makes
+// that third two checks long.
 Parsed<void> set_certificate_lifetime(Config& config, std::string_view text) {
   config.cluster.certificate_lifetime = TRY(parse_duration(text));
   if (config.cluster.certificate_lifetime < seconds(6)) return std::unexpected("the minimum is 6s");
   return {};
 }
 
+// Parses NAME:CLUSTER, the name of the surviving member and the hexadecimal id of the cluster that has lost its
+// majority.
 Parsed<void> set_recovery(Config& config, std::string_view text) {
   const size_t colon = text.rfind(':');
   config.cluster.survivor = text.substr(0, colon);
@@ -99,44 +104,52 @@ constexpr Setting kClusterSettings[] = {
      set_hold_at_start},
 };
 
-// The result is empty if the port is off, or listens on one address, which check() then announces.
-std::optional<env::Address> announced_for(const std::optional<env::Address>& listen, const std::string& host,
-                                          bool is_given) {
-  if (!listen || (!listen->is_wildcard() && !is_given)) return std::nullopt;
+// Returns `host` with the port of `listen`. Returns nothing if the port is off. Also returns nothing if the port
+// listens on one address and `host` is not from --cluster-advertise, because the listen address is then advertised by
+// default.
+std::optional<env::Address> advertised_address(const std::optional<env::Address>& listen, const std::string& host,
+                                               bool is_explicit) {
+  if (!listen || (!listen->is_wildcard() && !is_explicit)) return std::nullopt;
   return env::Address{host, listen->port};
 }
 
-Result<> announce_addresses(Config& config, const ConfigSources& sources) {
-  const bool is_given = !config.cluster.advertise.empty();
-  std::string host = is_given ? config.cluster.advertise : config.peer_advertise.value_or(*config.peer_listen).host;
+// Chooses one host for all ports that have no advertised address yet: --cluster-advertise, or else the host of the peer
+// port, or else, if that host is a wildcard, this machine's address towards the seeds.
+Result<> set_advertised_addresses(Config& config, const ConfigSources& sources) {
+  const bool is_explicit = !config.cluster.advertise.empty();
+  std::string host = is_explicit ? config.cluster.advertise : config.peer_advertise.value_or(*config.peer_listen).host;
   if (env::Address{host}.is_wildcard()) {
     const Result<std::string> chosen = choose_own_address(config.cluster.file->seeds, sources);
     if (!chosen) return fail(Code::Invalid, chosen.error().message + ": set --cluster-advertise");
     host = *chosen;
   }
-  if (!config.peer_advertise) config.peer_advertise = announced_for(config.peer_listen, host, is_given);
-  if (!config.zookeeper.advertise) config.zookeeper.advertise = announced_for(config.zookeeper.listen, host, is_given);
-  const std::optional<env::Address> etcd = announced_for(config.etcd_listen, host, is_given);
+  if (!config.peer_advertise) config.peer_advertise = advertised_address(config.peer_listen, host, is_explicit);
+  if (!config.zookeeper.advertise)
+    config.zookeeper.advertise = advertised_address(config.zookeeper.listen, host, is_explicit);
+  const std::optional<env::Address> etcd = advertised_address(config.etcd_listen, host, is_explicit);
   if (config.etcd_advertise.empty() && etcd) config.etcd_advertise = {*etcd};
-  if (!env::Address{host}.is_loopback() || std::ranges::all_of(config.cluster.file->seeds, &env::Address::is_loopback))
-    return {};
+  const bool seeds_are_local = std::ranges::all_of(config.cluster.file->seeds, &env::Address::is_loopback);
+  if (!env::Address{host}.is_loopback() || seeds_are_local) return {};
   return fail(
       Code::Invalid,
       fmt::format("the seeds cannot reach this member at the loopback address {}: listen on another address", host));
 }
 
-// The ports trust the authorities of the file, also beside a certificate of the operator, so that the context of root
-// works. The own certificate gets every host by which a client may reach this member, so the addresses must be
-// announced by now. A name that is no valid host is left out, because it would make the signing fail.
+// Switches TLS on for the client ports, and collects every host by which a client may reach this member, for the
+// member's certificate. Requires that the advertised addresses are set.
 void secure_client_ports(Config& config, const ConfigSources& sources) {
   ClusterConfig& cluster = config.cluster;
   os::CertificateFiles& files = config.tls.clients.files;
+  // The file's authorities are trusted even if the operator supplies the server's certificate, so that the
+  // administrator's client certificate from `witan init` works.
   files.authorities_text = absl::StrJoin(cluster.file->trusted_certificates(), "");
+  // The path of the cluster file selects a certificate that the member issues itself with the file's authority.
   if (files.certificate.empty() && files.key.empty()) files.certificate = files.key = cluster.path;
   std::vector<std::string>& hosts = cluster.certificate_hosts;
   hosts.insert(hosts.end(),
                {"localhost", "127.0.0.1", "::1", config.peer_advertise.value_or(*config.peer_listen).host});
   for (const std::string& name : {sources.host_name, config.name}) {
+    // A name that is no valid host is left out, because it would make the signing fail.
     if (parse_member_names(name) == std::set{name}) hosts.push_back(name);
   }
   for (const env::Address& seed : cluster.file->seeds) hosts.push_back(seed.host);
@@ -157,8 +170,9 @@ std::span<const Setting> cluster_settings() { return kClusterSettings; }
 Parsed<void> set_own_host(std::string& into, std::string_view text) {
   if (text.starts_with('[') && text.ends_with(']')) text = text.substr(1, text.size() - 2);
   const env::Address address{std::string(text)};
-  if (text.empty() || address.is_wildcard() || text.find_first_of("/, {") != std::string_view::npos ||
-      std::ranges::count(text, ':') == 1) {
+  const bool is_url_list_or_template = text.find_first_of("/, {") != std::string_view::npos;
+  const bool has_port = std::ranges::count(text, ':') == 1;  // an IPv6 address has at least two colons
+  if (text.empty() || address.is_wildcard() || is_url_list_or_template || has_port) {
     return std::unexpected("expected one IP address or host name of this machine, without a port");
   }
   into = text;
@@ -176,12 +190,13 @@ Result<std::string> choose_own_address(const std::vector<env::Address>& others, 
   for (const os::InterfaceAddress& one : sources.interfaces()) {
     if (os::is_external_ipv4(one.address) && one.has_default_route) return one.address;
     if (os::is_external_ipv4(one.address)) of_v4.push_back(one.address);
-    if (one.address.contains(':') && one.address != "::1" && !one.address.starts_with("fe80:"))
-      of_v6.push_back(one.address);
+    const bool is_external_ipv6 =
+        one.address.contains(':') && one.address != "::1" && !one.address.starts_with("fe80:");
+    if (is_external_ipv6) of_v6.push_back(one.address);
   }
   const std::vector<std::string>& all = of_v4.empty() ? of_v6 : of_v4;
   if (all.size() == 1) return all.front();
-  // The name of this machine may lead to loopback; Debian gives it 127.0.1.1.
+  // `others` may name this machine by a host name that resolves to loopback; Debian uses 127.0.1.1 for that name.
   const auto is_local = [&](const env::Address& other) {
     return sources.is_same_host(other.host, "127.0.0.1") || sources.is_same_host(other.host, "127.0.1.1");
   };
@@ -196,7 +211,7 @@ Result<Config> defaults_with_cluster_file(const Config& given, const ConfigSourc
   config.cluster.file = TRY(read_cluster_file(given.cluster.path));
   config.cluster.has_name = !given.name.empty();
   config.name = sources.host_name.substr(0, sources.host_name.find('.'));
-  if (!given.spare) config.replace_after = kNamesakeSilence;
+  if (!given.spare) config.replace_after = kReplaceSameNameAfter;
   if (config.cluster.file->founders == 0) return config;  // an adopted cluster keeps its ports
   const auto is_v6 = [](const os::InterfaceAddress& one) { return one.address.contains(':'); };
   const std::string all_addresses = std::ranges::any_of(sources.interfaces(), is_v6) ? "::" : "0.0.0.0";
@@ -204,7 +219,7 @@ Result<Config> defaults_with_cluster_file(const Config& given, const ConfigSourc
   config.etcd_listen->host = config.zookeeper.listen->host = config.consul.listen->host = host;
   config.consul.listen_required = true;
   config.peer_listen = {host, config.cluster.file->seeds.front().port};
-  // A setting may have moved the clients to the port of the probes, and must not lose its TLS for that.
+  // If a setting has moved the etcd clients to kProbePort, no plain port is opened, because the clients would lose TLS.
   if (given.etcd_listen.value_or(env::Address()).port != kProbePort)
     config.etcd.metrics_listen = config.tls.plain_addresses = {{host, kProbePort}};
   return config;
@@ -221,7 +236,7 @@ Result<> complete_from_cluster_file(Config& config, const ConfigSources& sources
         "the keys of --cluster-key-file stay valid after a change of the cluster file: remove that setting");
   }
   config.cluster_key = absl::StrJoin(file.keys, "\n");
-  TRY(announce_addresses(config, sources));
+  TRY(set_advertised_addresses(config, sources));
   if (config.cluster.tls.value_or(file.founders != 0)) secure_client_ports(config, sources);
   return {};
 }

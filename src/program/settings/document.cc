@@ -19,6 +19,7 @@ constexpr size_t kMaxSuspects = 16;  // each costs one more run of a reader
 // The readers of the mesh take only a list for these blocks.
 bool is_mesh_list(const Value& value) { return value.has_name("upstreams") || value.has_name("sources"); }
 
+// True if each repetition of the block defines another item, such as a second service.
 bool is_definition_block(const Value& value) {
   const std::string key = plain_key(value.name);
   return is_mesh_list(value) || key == "service" || key == "services" || key == "check" || key == "checks" ||
@@ -32,6 +33,8 @@ void make_list(Value& value) {
   value = std::move(list);
 }
 
+// Merges the value of a repeated HCL key into `first`. Definitions become one list. Two other objects or lists are
+// concatenated. In all other cases `next` replaces `first`.
 void join_repeated(Value& first, Value next) {
   if (first.kind != Value::Kind::Scalar && next.kind != Value::Kind::Scalar && is_definition_block(first)) {
     make_list(first);
@@ -53,7 +56,9 @@ void unwrap_single_block(Value& value) {
   value.children = std::move(fields);
 }
 
-void fold_blocks(Value& value, Syntax syntax) {
+// Applies the rules of Document::parse() from the top down. Two merged blocks can have the same keys, which the
+// recursion then merges in turn.
+void normalize_blocks(Value& value, Syntax syntax) {
   if (value.kind == Value::Kind::Object) {
     std::map<std::string, size_t> positions;
     for (Value& child : std::exchange(value.children, {})) {
@@ -69,7 +74,8 @@ void fold_blocks(Value& value, Syntax syntax) {
     }
   }
   for (Value& child : value.children) {
-    fold_blocks(child, syntax);
+    normalize_blocks(child, syntax);
+    // Undoes unwrap_single_block() for the fields whose readers accept only a list.
     const bool is_sidecar_list = plain_key(value.name) == plain_key("sidecar_service") && child.has_name("checks");
     const bool is_field = value.kind == Value::Kind::Object && child.kind == Value::Kind::Object;
     if (is_field && (is_mesh_list(child) || is_sidecar_list)) make_list(child);
@@ -93,7 +99,7 @@ void append_json(std::string& out, const Value& value, const Value* omitted) {
   out += is_object ? '}' : ']';
 }
 
-// Collects the descendants whose name or text `message` quotes.
+// Collects the *suspects* of an error: the descendants whose name or string value `message` quotes.
 void find_suspects(const Value& value, std::string_view message, std::vector<const Value*>& suspects) {
   for (const Value& child : value.children) {
     if (suspects.size() == kMaxSuspects) return;
@@ -117,6 +123,7 @@ std::string_view without_go_prefixes(std::string_view message) {
 Syntax syntax_of_file(std::string_view path) { return path.ends_with(".json") ? Syntax::Json : Syntax::Hcl; }
 
 Result<Document> Document::parse(std::string source, std::string_view text, Syntax syntax) {
+  // The content overrides `syntax`: only HCL allows an empty text, and an HCL file may contain JSON.
   const std::string_view content = wire::hcl::skip_hcl_comments(text);
   if (content.empty()) syntax = Syntax::Hcl;
   if (content.starts_with('{')) syntax = Syntax::Json;
@@ -131,7 +138,7 @@ Result<Document> Document::parse(std::string source, std::string_view text, Synt
   if (document.root_.kind != Value::Kind::Object && !document.root_.is_null()) {
     return fail(Code::Invalid, document.place(document.root_) + ": expected a JSON object");
   }
-  fold_blocks(document.root_, syntax);
+  normalize_blocks(document.root_, syntax);
   return document;
 }
 
@@ -145,6 +152,8 @@ std::string Document::place(const Value& value) const {
   return has_lines_ ? fmt::format("{}, line {}", source_, value.line) : source_;
 }
 
+// The name that an error quotes can occur several times in `value`. So the reader runs again without each suspect in
+// turn. The culprit is the first suspect whose omission removes or changes the error.
 Result<> Document::read(const Value& value, const std::function<Result<>(std::string_view json)>& reader) const {
   const Result<> result = reader(json_of(value));
   if (result) return {};
@@ -155,7 +164,8 @@ Result<> Document::read(const Value& value, const std::function<Result<>(std::st
     const Result<> without = reader(json_of(value, suspect));
     return without || without.error().message != message;
   });
-  const Value& at = culprit != suspects.end() ? **culprit : suspects.empty() ? value : *suspects[0];
+  const Value& best_guess = suspects.empty() ? value : *suspects[0];
+  const Value& at = culprit != suspects.end() ? **culprit : best_guess;
   return fail(Code::Invalid, fmt::format("{}: {:.1024}", place(at), without_go_prefixes(message)));
 }
 

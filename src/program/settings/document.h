@@ -1,4 +1,13 @@
 // Document: a configuration file of Consul, in HCL version 1 or JSON, with the line of each value.
+//
+// HCL has several spellings for the same data, so parse() normalizes the tree of values:
+//
+//   ports { http = 1 }  ports { dns = 2 }            ->  "ports": {"http": 1, "dns": 2}
+//   service { name = "a" }  service { name = "b" }   ->  "service": [{"name": "a"}, {"name": "b"}]
+//   ports = [{ http = 1 }]                           ->  "ports": {"http": 1}
+//
+// Definitions such as services are then decoded by *readers*, the JSON parsers of the HTTP API. A reader knows no line
+// numbers, so read() finds the line of its error. A *place* is the file and line in an error message.
 #pragma once
 
 #include <functional>
@@ -28,7 +37,7 @@ class Document {
   //
   // Errors: Invalid, with `source` and the line; also above the limits of foundation/wire/hcl.h.
   static Result<Document> parse(std::string source, std::string_view text, Syntax syntax);
-  // The places of this document have no line.
+  // Parses the JSON value of a command-line flag. Errors about its values name the flag, without a line.
   static Result<Document> of_flag(std::string flag, std::string_view json);
 
   // The keys of the top level.
