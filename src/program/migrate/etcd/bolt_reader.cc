@@ -30,6 +30,8 @@ struct BoltMeta {
   uint64_t transaction = 0;
 };
 
+// The fields of a meta page that are used here, by their offset after the page header:
+//   0 magic, 4 version, 8 page size, 16 root page, 40 number of pages, 48 transaction id, 56 checksum
 Result<BoltMeta> read_meta(env::File& file, uint64_t offset) {
   const std::string page = TRY(read_exactly(file, offset, kPageHeader + kMetaFields + 8));
   const char* const fields = page.data() + kPageHeader;
@@ -83,6 +85,13 @@ class BoltReader::Walk {
     return elements(bytes, offset, depth);
   }
 
+  // Visits the elements of one page of the B+ tree. Sizes are in bytes:
+  //
+  //   page:            number (8) | kind (2) | count (2) | overflow pages (4) | elements | keys and values
+  //   branch element:  key offset (4) | key size (4) | child page (8)
+  //   leaf element:    flags (4) | key offset (4) | key size (4) | value size (4)
+  //
+  // A key offset counts from its element, and the value follows the key.
   Result<> elements(std::string_view bytes, uint64_t offset, int depth) {
     if (bytes.size() < kPageHeader) return damaged_at(offset, "a page is too short");
     const uint32_t kind_and_count = get_fixed32(bytes.data() + 8);
@@ -152,6 +161,7 @@ Result<> BoltReader::for_each(std::string_view bucket, const Visit& visit) const
   if (found == buckets_.end()) return {};
   const auto& [value, offset] = found->second;
   Walk walk(*this, visit, 0);
+  // A small bucket has the root 0, and its only page is inline, after the bucket's header.
   if (const uint64_t root = get_fixed64(value.data()); root != 0) return walk.page(root, offset, 0);
   return walk.elements(std::string_view(value).substr(kBucketHeader), offset + kBucketHeader, 0);
 }
