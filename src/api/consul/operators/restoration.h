@@ -1,10 +1,10 @@
 // Restoration: `consul snapshot restore` in a running cluster. The store also holds the data of etcd and ZooKeeper, so
 // the store is not replaced. Ordinary transactions of bounded size make Consul's keys equal to the snapshot's records:
 //
-//   Mark    writes a random id to kRestoreMark. Each later transaction compares the id, so a newer restore stops this
-//   one. Write   writes the records in their order: nodes, services, checks, sessions, KV entries, config entries,
-//   queries. Delete  deletes the keys that the snapshot lacks. The order is reversed, because later kinds depend on
-//   earlier kinds. Unmark  deletes kRestoreMark.
+//   1. Mark writes a random id to kRestoreMark. Later transactions compare the id, and fail after a newer restore.
+//   2. Write stores the records in order: nodes, services, checks, sessions, KV entries, config entries, queries.
+//   3. Delete removes the keys that the snapshot lacks, in reverse order, because later kinds depend on earlier kinds.
+//   4. Unmark deletes kRestoreMark.
 //
 // The caller repeats plan(), a commit and advance() until finished(). Clients keep running meanwhile. So a key that a
 // running process maintains is left alone, and a lock never passes directly from one session to another.
