@@ -150,6 +150,8 @@ bool cleanup_is_missing(const Replay& older, const Replay& newer, size_t parted)
   return newer.back().stamp.ms - ended->stamp.ms > kCleanupWithin_ms || is_last_write || !ended->has_quota;
 }
 
+// Chooses the level from the replays of the same log at both levels. `parted` is the first entry after which their
+// digests differ. The first piece of evidence that applies decides.
 Result<uint32_t> compare_replays(const StoredLog& log, const Replay& older, const Replay& newer) {
   const auto parted = static_cast<size_t>(
       std::ranges::mismatch(older, newer, {}, &ReplayStep::digest, &ReplayStep::digest).in1 - older.begin());

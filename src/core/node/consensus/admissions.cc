@@ -42,7 +42,8 @@ std::expected<PlannedChange, MemberFailure> plan_admission(const Applicant& appl
   return PlannedChange{std::move(target), place};
 }
 
-// A change that has begun is such a reason, too: the next call finds the applicant, if the change was committed.
+// Returns the reply after a membership change. The reply is an error even after a success, because the applicant is
+// admitted only when its next call finds its directory in the committed membership.
 Error reason_to_ask_again(const Result<ChangeAnswer>& answer) {
   if (!answer) return answer.error();
   const bool is_full = !*answer && (answer->error() == MemberFailure::TooManyLearners ||
@@ -98,7 +99,7 @@ Result<MembershipServer::Plan> Admissions::next_change(const Applicant& applican
   const raft::Configuration& configuration = parts_.driver.raft().configuration();
   const bool is_listed = parts_.wanted.contains(applicant.name);
   if (!parts_.wanted.empty() && !is_listed) return fail(Code::Refused, "the leader's --members-file lacks its name");
-  MemberId place;
+  MemberId place;  // a member that `witan member add` has created for this address, and that has never run
   for (const MemberInfo& member : list_members(configuration)) {
     if (member.name.empty() && std::ranges::count(member.peer_urls, applicant.peer_url) > 0) place = member.id;
     if (member.name != applicant.name) continue;

@@ -1,4 +1,5 @@
-// Admissions: lets the servers of a cluster file join, and replace the members whose disks they have lost (core M16).
+// Admissions: the leader's side of joining with a cluster file. An *applicant*, a server that asks to join, is added as
+// a learner. After the loss of its disk, it has the name of an existing member, which it replaces later (core M16).
 //
 // The applicant repeats its call, and each call makes at most one change. The call succeeds when the committed
 // membership has the applicant's directory. So the leader keeps no state, and a lost answer adds no second member.

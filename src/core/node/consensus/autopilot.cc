@@ -4,18 +4,22 @@
 #include <algorithm>
 #include <string>
 #include <utility>
+#include "foundation/base/check.h"
 #include "foundation/base/planted.h"
 
 namespace witan::node {
 
 namespace {
 
-// In election timeouts. A member that has just stopped still counts as steady for one of them.
+// For how many election timeouts a member must have been steady before it gets a vote or the leadership. One timeout
+// would prove nothing, because a member that has just stopped counts as steady for that long.
 constexpr int kSteadyForVote = 2;
 constexpr int kSteadyForLead = 10;
 
+// Transfers back off exponentially, because each transfer interrupts writes, and a preferred member may fail again and
+// again. The wait grows to 640 election timeouts, and an hour without a transfer resets the wait.
 constexpr int kMostDoublings = 6;
-constexpr Duration kTransfersCountFor = seconds(3600);
+constexpr Duration kBackoffResetAfter = seconds(3600);
 
 }  // namespace
 
@@ -23,41 +27,43 @@ void Autopilot::run() {
   const RaftDriver& driver = parts_.driver;
   const raft::Configuration& configuration = driver.raft().configuration();
   if (is_busy_ || driver.loop().now() < next_run_ || !driver.status().ready_to_serve) return;
-  if (configuration.joint || !driver.raft().configuration_committed() || !configuration.is_voter(driver.self())) return;
+  const bool is_reconfiguring = configuration.joint || !driver.raft().configuration_committed();
+  if (is_reconfiguring || !configuration.is_voter(driver.self())) return;
   next_run_ = driver.loop().now() + driver.options().election / 2;
 
-  std::vector<Seat> seats;
+  std::vector<MemberState> members;
   for (const raft::Member& member : configuration.members) {
     const FollowerHealth health = member.id == driver.self() ? FollowerHealth() : parts_.followers.of(member.id);
-    seats.push_back({member.id, configuration.is_voter(member.id), record_of(member), health});
+    members.push_back({member.id, configuration.is_voter(member.id), record_of(member), health});
   }
-  if (const std::optional<Promotion> promotion = choose_promotion(seats)) return promote(*promotion);
-  prefer_leader(seats);
+  if (const std::optional<Promotion> promotion = choose_promotion(members)) return promote(*promotion);
+  prefer_leader(members);
 }
 
-bool Autopilot::has_caught_up(const Seat& learner) const {
+bool Autopilot::has_caught_up(const MemberState& learner) const {
   return learner.health.steady >= kSteadyForVote * parts_.driver.options().election ||
          planted(Bug::LaggingSparePromoted);
 }
 
-std::optional<Autopilot::Promotion> Autopilot::choose_promotion(const std::vector<Seat>& seats) const {
+std::optional<Autopilot::Promotion> Autopilot::choose_promotion(const std::vector<MemberState>& members) const {
   std::vector<Promotion> possible;
-  for (const Seat& learner : seats) {
+  for (const MemberState& learner : members) {
     const MemberWishes& wishes = learner.record.wishes;
     if (learner.votes || !has_caught_up(learner)) continue;
     if (wishes.vote == MemberWishes::Vote::ByOperator) continue;
     const Duration limit = replacement_limit(wishes.replace_after_ms, parts_.driver.options().election);
     // A learner with the name of a voter can take only that voter's place.
     const auto namesake = std::ranges::find_if(
-        seats, [&](const Seat& seat) { return seat.votes && seat.record.name == learner.record.name; });
-    if (learner.record.has_cluster_file && namesake != seats.end()) {
+        members, [&](const MemberState& member) { return member.votes && member.record.name == learner.record.name; });
+    if (learner.record.has_cluster_file && namesake != members.end()) {
+      // Only silence counts here, so that a second server with the same name cannot displace a running voter.
       if (namesake->health.silent >= limit || planted(Bug::LiveMemberReplaced))
         possible.push_back({&learner, &*namesake});
       continue;
     }
     if (wishes.vote == MemberWishes::Vote::WhenCaughtUp) possible.push_back({&learner, nullptr});
     if (wishes.vote != MemberWishes::Vote::AsSpare) continue;
-    for (const Seat& voter : seats) {
+    for (const MemberState& voter : members) {
       if (voter.votes && voter.health.failed() >= limit) possible.push_back({&learner, &voter});
     }
   }
@@ -68,9 +74,11 @@ std::optional<Autopilot::Promotion> Autopilot::choose_promotion(const std::vecto
   });
 }
 
-// The membership server checks again, by fresh answers, that the learner and a quorum of both configurations are
-// there (core M5b). A replacement is one joint change, so the number of voters never differs.
+// The health may be outdated, so MembershipServer demands fresh answers from the learner and from a quorum of the old
+// and the new configuration (core M5b). A replacement is one joint change, so the number of voters stays the same.
 void Autopilot::promote(Promotion promotion) {
+  CHECK(!is_busy_);
+  CHECK(!promotion.learner->votes);
   const MemberRecord& learner = promotion.learner->record;
   ReplaceMembers change{
       .joining = {{learner.number, learner.peer_urls, learner.zookeeper, false, learner.election_port}},
@@ -78,7 +86,7 @@ void Autopilot::promote(Promotion promotion) {
       .expected_version = parts_.driver.raft().configuration().version,
       .needs_ready_joiners = true};
   std::string text = fmt::format("{} has caught up and becomes a voter", learner.name);
-  if (const Seat* const replaced = promotion.replaced) {
+  if (const MemberState* const replaced = promotion.replaced) {
     change.leaving.push_back(replaced->record.number);
     text = fmt::format("the {} {} replaces {} ({}), which has failed for {} s",
                        learner.name == replaced->record.name ? "new member" : "spare", learner.name,
@@ -91,24 +99,25 @@ void Autopilot::promote(Promotion promotion) {
   });
 }
 
-void Autopilot::prefer_leader(const std::vector<Seat>& seats) {
+void Autopilot::prefer_leader(const std::vector<MemberState>& members) {
   const Instant now = parts_.driver.loop().now();
-  if (now - last_transfer_ > kTransfersCountFor) transfers_ = 0;
+  if (now - last_transfer_ > kBackoffResetAfter) transfers_ = 0;
+  // `wait` is both the pause after the last transfer and the time for which the next leader must have been steady.
   const Duration wait = (kSteadyForLead << std::min(transfers_, kMostDoublings)) * parts_.driver.options().election;
   if (transfers_ > 0 && now - last_transfer_ < wait) return;
 
   const PaceWatch& pace = parts_.pace;
   const bool is_slow = parts_.leaves_when_slow && pace.is_slow_alone();
-  const auto priority_of = [](const Seat& seat) { return seat.record.wishes.leader_priority; };
-  const uint32_t own_priority = priority_of(*std::ranges::find(seats, parts_.driver.self(), &Seat::id));
-  const Seat* best = nullptr;
-  for (const Seat& seat : seats) {
+  const auto priority_of = [](const MemberState& member) { return member.record.wishes.leader_priority; };
+  const uint32_t own_priority = priority_of(*std::ranges::find(members, parts_.driver.self(), &MemberState::id));
+  const MemberState* best = nullptr;
+  for (const MemberState& member : members) {
     // A preferred member that is slow would give the leadership back.
     const bool is_preferred =
-        priority_of(seat) > own_priority && !(parts_.leaves_when_slow && pace.is_much_slower(seat.id));
-    const bool is_better = is_slow ? pace.is_quick(seat.id) : is_preferred;
-    if (!is_better || !seat.votes || seat.health.steady < wait) continue;
-    if (best == nullptr || priority_of(seat) > priority_of(*best)) best = &seat;
+        priority_of(member) > own_priority && !(parts_.leaves_when_slow && pace.is_much_slower(member.id));
+    const bool is_better = is_slow ? pace.is_quick(member.id) : is_preferred;
+    if (!is_better || !member.votes || member.health.steady < wait) continue;
+    if (best == nullptr || priority_of(member) > priority_of(*best)) best = &member;
   }
   if (best == nullptr) return;
   if (is_slow) {

@@ -1,6 +1,10 @@
-// Autopilot: the changes that a leader makes without an operator. It promotes members that have joined, replaces failed
-// voters by spares or by empty servers of their names (core M12, M16), and moves the leadership to the preferred
-// member or away from a slow one (core M13, M14).
+// Autopilot: the changes that a leader makes without an operator, in the order of their precedence:
+//   1. It replaces a failed voter by a *spare*, a learner that stands by for this purpose (core M12), or by a learner
+//      with the voter's name, such as the same server after the loss of its disk (core M16).
+//   2. It promotes a learner that has asked for a vote.
+//   3. It transfers the leadership to a voter with a higher priority, or because the leader is slow (core M13, M14).
+// Only a *steady* member gets a vote or the leadership: it answers heartbeats and keeps up with the log
+// (follower_watch.h). Each member publishes its settings for these decisions as the `wishes` in its record.
 #pragma once
 
 #include <optional>
@@ -23,7 +27,7 @@ class Autopilot {
     MembershipServer& membership;
     LeadershipTransfer& transfer;
     const PaceWatch& pace;
-    bool leaves_when_slow = true;
+    bool leaves_when_slow = true;  // a slow leader transfers its leadership
     Logger log;
   };
 
@@ -33,29 +37,29 @@ class Autopilot {
   void run();
 
  private:
-  struct Seat {
+  struct MemberState {
     MemberId id;
     bool votes = false;
     MemberRecord record;
-    FollowerHealth health;
+    FollowerHealth health;  // all zeros for the leader
   };
   struct Promotion {
-    const Seat* learner = nullptr;
-    const Seat* replaced = nullptr;  // null: the number of voters rises
+    const MemberState* learner = nullptr;
+    const MemberState* replaced = nullptr;  // null: the number of voters rises
   };
 
-  bool has_caught_up(const Seat& learner) const;
+  bool has_caught_up(const MemberState& learner) const;
   // A replacement comes before a new voter, and a spare in the zone of the failed voter before other spares.
-  std::optional<Promotion> choose_promotion(const std::vector<Seat>& seats) const;
+  std::optional<Promotion> choose_promotion(const std::vector<MemberState>& members) const;
   void promote(Promotion promotion);
   // Transfers the leadership to the steady voter with the highest priority, if that is above this member's or
   // if this member alone is slow.
-  void prefer_leader(const std::vector<Seat>& seats);
+  void prefer_leader(const std::vector<MemberState>& members);
 
   Parts parts_;
-  bool is_busy_ = false;
+  bool is_busy_ = false;  // a promotion or transfer is in progress
   Instant next_run_;
-  int transfers_ = 0;  // recent ones; each doubles the wait before the next
+  int transfers_ = 0;  // since the backoff was reset; each transfer doubles the wait before the next
   Instant last_transfer_;
 };
 

@@ -88,7 +88,8 @@ void MemberFinder::ask(std::set<std::string> addresses) {
   if (unanswered_ == 0) search_later();
 }
 
-// Only the server that answers is certainly there. The addresses of the others may be old, so they are asked first.
+// Only the address of the answering server is passed to the transport. The addresses in its report may be outdated, so
+// the next round asks there first.
 void MemberFinder::on_report(const env::Address& address, const founding::ServerReport& report) {
   constexpr Duration kWarningInterval = seconds(60);
   if (report.cluster_id != options_.own.cluster_id) {

@@ -1,4 +1,6 @@
-// Pruning: the removals that a leader makes without a command (core M16, M17). A member that has only stopped stays.
+// Pruning: the removals of members that a leader makes without an operator's command (core M16, M17). It removes
+// abandoned learners, and the members that the list of *wanted* names (--members-file) lacks. A member that has only
+// stopped is not removed.
 #pragma once
 
 #include <string>
@@ -21,8 +23,8 @@ class Pruning {
  private:
   using Members = std::vector<MemberInfo>;
 
-  // Both return null if no such member may be removed now.
-  // A silent learner that has the name of a voter: the voter's own disk has come back.
+  // Both return null if no such member may be removed now. A learner is abandoned if it joined to replace the voter of
+  // its name, but is silent now while that voter answers again.
   const MemberInfo* abandoned_learner(const Members& members) const;
   const MemberInfo* unwanted_member(const Members& members);
   void remove(const MemberInfo& member, std::string_view reason);
@@ -34,7 +36,7 @@ class Pruning {
   const Admissions::Parts parts_;
   bool is_busy_ = false;
   Instant next_run_;
-  std::string awaited_;  // the wanted name for which a removal waits, and which the log has
+  std::string awaited_;  // the wanted name for which a removal waits, so that the warning is logged once
 };
 
 }  // namespace witan::node

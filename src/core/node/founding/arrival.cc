@@ -51,7 +51,7 @@ Result<> Arrival::begin() {
   former_ = TRY(read_identity(disk, options_.data_dir));
   if (former_ && !former_->removed && former_->cluster_id != plan_.abandoned_cluster) return {};
 
-  Knowledge known = TRY(recall());
+  BootstrapState known = TRY(recall());
   Search::Parts parts{
       environment_.loop, messenger_, disk, options_.data_dir, log_, environment_.names, environment_.seed, [this] {
         return load_first_state();
@@ -71,14 +71,14 @@ Result<> Arrival::begin() {
   return listening;
 }
 
-Result<Knowledge> Arrival::recall() const {
+Result<BootstrapState> Arrival::recall() const {
   Rng rng = Rng(environment_.seed).fork("candidacy");
   const Candidacy candidacy = TRY(open_candidacy(environment_.disk, options_.data_dir, {.name = options_.name}, rng));
-  Knowledge known{.own = {.self = candidacy.self},
-                  .seeds = options_.seeds,
-                  .has_cluster_file = true,
-                  .named_founders = plan_.named_founders,
-                  .abandoned_cluster = plan_.abandoned_cluster};
+  BootstrapState known{.own = {.self = candidacy.self},
+                       .seeds = options_.seeds,
+                       .has_cluster_file = true,
+                       .named_founders = plan_.named_founders,
+                       .abandoned_cluster = plan_.abandoned_cluster};
   known.own.self.address = TRY(env::parse_address(options_.peer_url)).text();
   known.seeds.insert(known.own.self.address);
   const bool is_founder = plan_.named_founders.empty() || plan_.named_founders.contains(options_.name);

@@ -25,7 +25,7 @@ namespace witan::node::founding {
 struct ArrivalPlan {
   std::string file_id;
   size_t founders = 0;                     // 0: this server only joins
-  std::set<std::string> named_founders{};  // as in Knowledge
+  std::set<std::string> named_founders{};  // as in BootstrapState
   uint64_t abandoned_cluster = 0;
   std::function<Result<Backup>()> read_backup{};  // the first state of a new cluster; null: an empty one
 };
@@ -45,7 +45,7 @@ class Arrival {
  private:
   // Starts the search, unless the directory is usable as it is.
   Result<> begin();
-  Result<Knowledge> recall() const;
+  Result<BootstrapState> recall() const;
   // Reads the backup, if there is one. Returns the text on which the founders must agree.
   Result<std::string> load_first_state();
   Result<> found();

@@ -38,7 +38,7 @@ void PeerMessenger::ask_report(const env::Address& server, const Founder& self,
   peers_.call_address(server, whereabouts_call({.address = self.address}), kTimeout, std::move(answered));
 }
 
-void PeerMessenger::ask_to_join(const env::Address& member, uint64_t cluster_id, const Knowledge& known,
+void PeerMessenger::ask_to_join(const env::Address& member, uint64_t cluster_id, const BootstrapState& known,
                                 Function<void(Result<std::string>)> done) {
   constexpr Duration kTimeout = seconds(5);
   const Founder& self = known.own.self;

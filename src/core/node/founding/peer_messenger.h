@@ -20,7 +20,7 @@ class PeerMessenger final : public Messenger, private peer::Handler {
 
   void ask_report(const env::Address& server, const Founder& self, Function<void(Result<ServerReport>)> done) override;
   // The result is for decode_admitted().
-  void ask_to_join(const env::Address& member, uint64_t cluster_id, const Knowledge& known,
+  void ask_to_join(const env::Address& member, uint64_t cluster_id, const BootstrapState& known,
                    Function<void(Result<std::string>)> done) override;
 
  private:

@@ -21,7 +21,7 @@ env::Address address_of_text(const std::string& text) { return env::parse_addres
 
 }  // namespace
 
-Search::Search(Parts parts, Knowledge known, Function<void(Result<Verdict>)> done)
+Search::Search(Parts parts, BootstrapState known, Function<void(Result<Verdict>)> done)
     : parts_(std::move(parts)), known_(std::move(known)), done_(std::move(done)), timer_(parts_.loop) {
   timer_.start(Duration::zero(), [this] { begin_round(); });
 }

@@ -24,7 +24,7 @@ class Messenger {
   virtual void ask_report(const env::Address& server, const Founder& self,
                           Function<void(Result<ServerReport>)> done) = 0;
   // The result becomes Verdict::admission. An error is the reason to ask again.
-  virtual void ask_to_join(const env::Address& member, uint64_t cluster_id, const Knowledge& known,
+  virtual void ask_to_join(const env::Address& member, uint64_t cluster_id, const BootstrapState& known,
                            Function<void(Result<std::string>)> done) = 0;
 };
 
@@ -49,7 +49,7 @@ class Search {
   // `done` runs once, with a verdict to found a cluster; or with a verdict to join, after a cluster has added this
   // server as a learner; or with an error of the disk. It must not destroy the search. Until then the search waits
   // without a limit, and logs its reasons.
-  Search(Parts parts, Knowledge known, Function<void(Result<Verdict>)> done);
+  Search(Parts parts, BootstrapState known, Function<void(Result<Verdict>)> done);
 
   // Returns the report for the server at the address `from`, which is asked in the next round.
   const ServerReport& report_to(std::string_view from);
@@ -75,7 +75,7 @@ class Search {
   void wait(const std::string& reason);
 
   Parts parts_;
-  Knowledge known_;
+  BootstrapState known_;
   const std::set<std::string> listed_seeds_ = known_.seeds;
   Function<void(Result<Verdict>)> done_;
   env::SeedResolver resolver_{parts_.loop, parts_.names};

@@ -24,14 +24,15 @@ const ServerReport* report_from(const Round& round, const std::string& address) 
   return found != round.end() && found->second && found->second->self.address == address ? &*found->second : nullptr;
 }
 
-std::string silence_of(const Round& round, const std::string& address) {
+// Explains for the log why report_from() returns null.
+std::string why_no_report(const Round& round, const std::string& address) {
   const auto found = round.find(address);
   if (found == round.end()) return address + " is not asked yet";
   if (!found->second) return found->second.error().message;
   return fmt::format("{} advertises {}", address, found->second->self.address);
 }
 
-std::string state_of_seeds(const Knowledge& known, const Round& round) {
+std::string state_of_seeds(const BootstrapState& known, const Round& round) {
   std::string text = fmt::format("the seeds are {}", fmt::join(known.seeds, ", "));
   for (const auto& [address, report] : round) {
     if (!report && known.seeds.contains(address)) text += "; " + report.error().message;
@@ -39,8 +40,9 @@ std::string state_of_seeds(const Knowledge& known, const Round& round) {
   return text;
 }
 
-// Returns nullopt if no member of a cluster has answered.
-std::optional<Verdict> judge_members(const Knowledge& known, const Round& round) {
+// Decides on an existing cluster: Join, or Found if this server is among its founders, or Wait if the ids of clusters
+// conflict. Returns nullopt if no member of a cluster has answered.
+std::optional<Verdict> judge_members(const BootstrapState& known, const Round& round) {
   Verdict verdict{.step = Verdict::Step::Join};
   uint64_t cluster = known.former_cluster;
   for (const auto& [address, report] : round) {
@@ -65,11 +67,18 @@ std::optional<Verdict> judge_members(const Knowledge& known, const Round& round)
   return verdict.members.empty() ? std::nullopt : std::optional(std::move(verdict));
 }
 
+// With more seeds than founders, each side of a network partition could have enough servers, so only the side with a
+// majority of the seeds may found a cluster. Fewer seeds than founders do not list all servers, and prove nothing.
+size_t seeds_that_must_answer(size_t seeds, size_t founders) {
+  if (seeds < founders) return 0;
+  return seeds == founders ? seeds : seeds / 2 + 1;
+}
+
 // Returns the reason for which the servers of this round must not found a cluster; empty if there is none.
-std::string obstacle(const Knowledge& known, const Round& round) {
+std::string obstacle_to_founding(const BootstrapState& known, const Round& round) {
   const ServerReport& own = known.own;
   if (!known.had_data.empty()) {
-    return "a server with data does not answer now: " + silence_of(round, known.had_data.begin()->first) +
+    return "a server with data does not answer now: " + why_no_report(round, known.had_data.begin()->first) +
            "; if its data is gone for good, restart this server";
   }
   Addresses silent;
@@ -92,21 +101,22 @@ std::string obstacle(const Knowledge& known, const Round& round) {
                          address, report->expect, json_string(report->token), own.expect, json_string(own.token));
     }
   }
-  // Two halves of a list that is longer than expected must not found one cluster each. Named founders exist
-  // only once.
+  // The remaining rule prevents two separate groups of founders. If the founders are named, there is only one group.
   if (!known.named_founders.empty()) return {};
-  const size_t needed = seeds == own.expect ? seeds : seeds > own.expect ? seeds / 2 + 1 : 0;
+  const size_t needed = seeds_that_must_answer(seeds, own.expect);
   if (seeds - silent.size() >= needed) return {};
   return fmt::format("{} of the {} listed servers must answer{}: {}", needed, seeds,
                      known.has_cluster_file && seeds > own.expect ? ", unless the cluster file names the founders" : "",
                      fmt::join(silent, "; "));
 }
 
-// Returns the addresses to promise. The error is the reason to wait.
-Result<Addresses> choose_founders(const Knowledge& known, const Round& round) {
+// Step 1: returns the addresses to promise. Adopts the proposal of another server if there is one. Otherwise the number
+// of empty servers must be exact, because servers could choose different subsets of a larger number. The error is the
+// reason to wait.
+Result<Addresses> choose_founders(const BootstrapState& known, const Round& round) {
   const ServerReport& own = known.own;
   std::set<std::string> found = {own.self.address};
-  std::string unreached;
+  std::string unreached;  // an address that a report names, and whose server may have data or be one too many
   for (const auto& [address, report] : round) {
     if (!report || report->expect == 0) continue;
     if (Addresses theirs = addresses_of(report->founders); !theirs.empty()) {
@@ -129,12 +139,14 @@ Result<Addresses> choose_founders(const Knowledge& known, const Round& round) {
                                            known.has_cluster_file ? "name the founders in the cluster file"
                                                                   : "correct bootstrap_expect on all"));
   }
-  if (!unreached.empty()) return fail(Code::Refused, silence_of(round, unreached));
+  if (!unreached.empty()) return fail(Code::Refused, why_no_report(round, unreached));
   if (found.size() == own.expect) return Addresses(found.begin(), found.end());
   return fail(Code::Refused, fmt::format("{} of {} expected servers are found: {}; {}", found.size(), own.expect,
                                          fmt::join(found, ", "), state_of_seeds(known, round)));
 }
 
+// Steps 2 and 3: builds the list of founders from the present reports of the promised `addresses`. Returns Found if all
+// other founders propose the same list, and otherwise Wait, with the list as the proposal if the list is complete.
 Verdict judge_founders(const ServerReport& own, const Addresses& addresses, const Round& round) {
   constexpr std::string_view kWayOut = "if that is not possible, empty the data directories of all these servers";
   if (addresses.size() != own.expect) {
@@ -146,7 +158,7 @@ Verdict judge_founders(const ServerReport& own, const Addresses& addresses, cons
     const ServerReport* report = address == own.self.address ? &own : report_from(round, address);
     if (report == nullptr) {
       return wait_because(fmt::format("this server has agreed to found a cluster of {}, but {}: start that server; {}",
-                                      fmt::join(addresses, ", "), silence_of(round, address), kWayOut));
+                                      fmt::join(addresses, ", "), why_no_report(round, address), kWayOut));
     }
     verdict.founders.push_back(report->self);
   }
@@ -162,7 +174,7 @@ Verdict judge_founders(const ServerReport& own, const Addresses& addresses, cons
 // ---- With a cluster file
 
 // Returns the report of the empty founder with this name, wherever that server is now.
-const ServerReport* report_by_name(const Knowledge& known, const Round& round, const std::string& name) {
+const ServerReport* report_by_name(const BootstrapState& known, const Round& round, const std::string& name) {
   if (name == known.own.self.name) return &known.own;
   for (const auto& [address, report] : round) {
     if (report && report->expect != 0 && report->self.name == name) return &*report;
@@ -171,7 +183,7 @@ const ServerReport* report_by_name(const Knowledge& known, const Round& round, c
 }
 
 // Returns the reason to wait if two empty founders have one name.
-std::string duplicate_name(const Knowledge& known, const Round& round) {
+std::string duplicate_name(const BootstrapState& known, const Round& round) {
   for (const auto& [address, report] : round) {
     if (!report || report->expect == 0) continue;
     const Founder& first = report_by_name(known, round, report->self.name)->self;
@@ -184,12 +196,13 @@ std::string duplicate_name(const Knowledge& known, const Round& round) {
 
 // Returns the reason to wait if the clock of this server differs from the clocks of all others. The limit is far above
 // the error of any synchronised clock, and below the error of a wrong time zone.
+// Without a cluster file, the clocks in all reports are 0.
 std::string wrong_clock(const ServerReport& own, const Round& round) {
   constexpr int64_t kMostMinutes = 10;
   std::string reason;
   for (const auto& [address, report] : round) {
     if (!report || report->self == own.self) continue;
-    const int64_t minutes = (std::abs(own.clock.ms - report->clock.ms) + 30'000) / 60'000;
+    const int64_t minutes = (std::abs(own.clock.ms - report->clock.ms) + 30'000) / 60'000;  // rounded
     if (minutes <= kMostMinutes) return {};
     reason = fmt::format("the clock of this machine is {} minutes {} that of {}: correct the wrong clock", minutes,
                          own.clock > report->clock ? "ahead of" : "behind", report->self.address);
@@ -197,9 +210,10 @@ std::string wrong_clock(const ServerReport& own, const Round& round) {
   return reason;
 }
 
-// A UUID promises only one list, so two clusters never share a directory. The list of another server is taken
-// as it is, because its addresses may have changed since.
-Verdict propose_directories(const Knowledge& known, const Round& round) {
+// Steps 1 and 2: returns Wait with the list to promise, if there is one. A directory's UUID promises only one list, so
+// two clusters never share a directory. The list of another server is adopted unchanged, because a list that is built
+// again could have newer addresses, and would then never be equal.
+Verdict propose_directories(const BootstrapState& known, const Round& round) {
   Verdict verdict{.reason = "the founders agree on their list"};
   for (const auto& [address, report] : round) {
     if (!report || report->expect == 0 || report->founders.empty()) continue;
@@ -215,7 +229,9 @@ Verdict propose_directories(const Knowledge& known, const Round& round) {
   return verdict;
 }
 
-Verdict judge_directories(const Knowledge& known, const Round& round) {
+// Step 3: returns Found if all founders report the promised list. The promise is void if a founder has a new directory
+// or has promised another list, because that founder can never agree.
+Verdict judge_directories(const BootstrapState& known, const Round& round) {
   const std::vector<Founder>& promised = known.own.founders;
   Verdict verdict{.step = Verdict::Step::Found, .founders = promised};
   std::string changed;
@@ -226,16 +242,17 @@ Verdict judge_directories(const Knowledge& known, const Round& round) {
           fmt::format("the founder {} does not answer: start it, or empty the data directories of all founders",
                       json_string(founder.name)));
     }
-    if (report->founders == promised && report->self.directory_uuid == founder.directory_uuid) continue;
+    const bool has_same_directory = report->self.directory_uuid == founder.directory_uuid;
+    if (report->founders == promised && has_same_directory) continue;
     verdict = wait_because(fmt::format("{} has not agreed to the founders yet", json_string(founder.name)));
-    if (report->self.directory_uuid != founder.directory_uuid || !report->founders.empty()) changed = founder.name;
+    if (!has_same_directory || !report->founders.empty()) changed = founder.name;
   }
   if (changed.empty()) return verdict;
   return {.reason = fmt::format("the founder {} has changed, so the founding begins again", json_string(changed)),
           .is_void = true};
 }
 
-Verdict judge_with_cluster_file(const Knowledge& known, const Round& round) {
+Verdict judge_with_cluster_file(const BootstrapState& known, const Round& round) {
   if (std::string reason = duplicate_name(known, round); !reason.empty()) return wait_because(std::move(reason));
   return known.own.founders.empty() ? propose_directories(known, round) : judge_directories(known, round);
 }
@@ -249,13 +266,14 @@ std::vector<std::string> addresses_of(const std::vector<Founder>& founders) {
   return out;
 }
 
-Verdict judge(const Knowledge& known, const Round& round) {
+Verdict judge(const BootstrapState& known, const Round& round) {
   for (const auto& [address, report] : round) {
     if (!report || report->datacenter == known.own.datacenter) continue;
     return wait_because(fmt::format("{} is in the datacenter {}, and this server in {}: correct -retry-join", address,
                                     json_string(report->datacenter), json_string(known.own.datacenter)));
   }
   if (std::string reason = wrong_clock(known.own, round); !reason.empty()) return wait_because(std::move(reason));
+  // A planted bug is switched on only to test that the simulator finds the bug (foundation/base/planted.h).
   if (planted(Bug::FoundingIgnoresSurvivor) && known.own.expect != 0) {
     if (Verdict verdict = judge_with_cluster_file(known, round); !verdict.founders.empty()) return verdict;
   }
@@ -263,7 +281,7 @@ Verdict judge(const Knowledge& known, const Round& round) {
   if (known.own.expect == 0) {
     return wait_because("no member of a cluster answers; " + state_of_seeds(known, round));
   }
-  if (std::string reason = obstacle(known, round); !reason.empty()) return wait_because(std::move(reason));
+  if (std::string reason = obstacle_to_founding(known, round); !reason.empty()) return wait_because(std::move(reason));
   if (known.has_cluster_file) return judge_with_cluster_file(known, round);
   const Result<Addresses> addresses = known.promised.empty() ? choose_founders(known, round) : known.promised;
   return addresses ? judge_founders(known.own, *addresses, round) : wait_because(addresses.error().message);

@@ -19,7 +19,7 @@
 namespace witan::server::founding {
 namespace {
 
-using node::founding::Candidacy, node::founding::Founder, node::founding::Knowledge, node::founding::Verdict;
+using node::founding::Candidacy, node::founding::Founder, node::founding::BootstrapState, node::founding::Verdict;
 using node::founding::erase_candidacy;
 
 constexpr std::string_view kSingleToken = "witan-cluster";  // the default of node::Options
@@ -83,7 +83,7 @@ Result<std::optional<node::Options>> Entrance::enter(node::Options options) {
   if (identity && !identity->removed) return std::optional(std::move(options));
   const size_t expect = config_.founding->expect;
   if (identity || expect != 1 || seeds().size() > 1) {
-    Knowledge known = TRY(recall(identity));
+    BootstrapState known = TRY(recall(identity));
     const std::optional<Verdict> verdict = TRY(search(std::move(known)));
     if (!verdict) return std::optional<node::Options>();
     if (verdict->step == Verdict::Step::Join) {
@@ -102,12 +102,12 @@ Result<std::optional<node::Options>> Entrance::enter(node::Options options) {
   return std::optional(std::move(options));
 }
 
-Result<Knowledge> Entrance::recall(const std::optional<node::Identity>& removed) const {
-  Knowledge known{.own = {.self = {config_.peer_advertise->text(), config_.name},
-                          .datacenter = config_.consul.options.datacenter,
-                          .expect = removed ? 0 : config_.founding->expect,
-                          .token = config_.initial_cluster_token.value_or(std::string(kSingleToken))},
-                  .seeds = seeds()};
+Result<BootstrapState> Entrance::recall(const std::optional<node::Identity>& removed) const {
+  BootstrapState known{.own = {.self = {config_.peer_advertise->text(), config_.name},
+                               .datacenter = config_.consul.options.datacenter,
+                               .expect = removed ? 0 : config_.founding->expect,
+                               .token = config_.initial_cluster_token.value_or(std::string(kSingleToken))},
+                       .seeds = seeds()};
   if (removed) {
     known.former_cluster = removed->cluster_id;
     known.former_member = removed->member.value;
@@ -133,7 +133,7 @@ Result<Knowledge> Entrance::recall(const std::optional<node::Identity>& removed)
   return known;
 }
 
-Result<std::optional<Verdict>> Entrance::search(Knowledge known) {
+Result<std::optional<Verdict>> Entrance::search(BootstrapState known) {
   os::Loop& loop = parts_.loop;
   const node::Environment& environment = parts_.environment;
   StartupWait wait(loop, parts_.supervisor, log_);

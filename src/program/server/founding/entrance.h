@@ -45,8 +45,8 @@ class Entrance {
 
  private:
   std::set<std::string> seeds() const;
-  Result<node::founding::Knowledge> recall(const std::optional<node::Identity>& removed) const;
-  Result<std::optional<node::founding::Verdict>> search(node::founding::Knowledge known);
+  Result<node::founding::BootstrapState> recall(const std::optional<node::Identity>& removed) const;
+  Result<std::optional<node::founding::Verdict>> search(node::founding::BootstrapState known);
   // Refuses an empty directory if the members of the initial cluster know this member with another one.
   Result<> check_first_start(const node::Options& options);
   void warn_of_ignored_members(const node::Node& node) const;

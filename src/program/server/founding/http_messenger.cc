@@ -38,7 +38,7 @@ void HttpMessenger::ask_report(const env::Address& server, const node::founding:
 
 // All members give the answer of the leader, so the log omits the address of the member.
 void HttpMessenger::ask_to_join(const env::Address& member, uint64_t /*cluster_id*/,
-                                const node::founding::Knowledge& known, Function<void(Result<std::string>)> done) {
+                                const node::founding::BootstrapState& known, Function<void(Result<std::string>)> done) {
   call(member, "it", api::consul::join_request(known.own.self, known.former_member), seconds(30), std::move(done));
 }
 

@@ -19,7 +19,7 @@ class HttpMessenger final : public node::founding::Messenger {
   void ask_report(const env::Address& server, const node::founding::Founder& self,
                   Function<void(Result<node::founding::ServerReport>)> done) override;
   // The result is api::consul::kJoinAsSpare or empty.
-  void ask_to_join(const env::Address& member, uint64_t cluster_id, const node::founding::Knowledge& known,
+  void ask_to_join(const env::Address& member, uint64_t cluster_id, const node::founding::BootstrapState& known,
                    Function<void(Result<std::string>)> done) override;
 
  private:

@@ -19,7 +19,7 @@
 namespace witan::server::founding {
 namespace {
 
-using node::founding::Candidacy, node::founding::Founder, node::founding::Knowledge, node::founding::Search;
+using node::founding::Candidacy, node::founding::Founder, node::founding::BootstrapState, node::founding::Search;
 using node::founding::decode_report, node::founding::encode_report;
 using node::founding::erase_candidacy, node::founding::open_candidacy;
 using node::founding::ServerReport, node::founding::Verdict;
@@ -47,9 +47,9 @@ class SearchingServer final : private api::HttpHandler {
     listener_ = network_.listen(env::parse_address(address_).value(), std::move(targets)).value();
     if (has_data()) return;
     const Candidacy candidacy = open_candidacy(disk_, "data", {address_, address_}, rng_).value();
-    Knowledge known{.own = {.self = candidacy.self, .datacenter = datacenter, .expect = expect},
-                    .seeds = {address_},
-                    .promised = candidacy.promised};
+    BootstrapState known{.own = {.self = candidacy.self, .datacenter = datacenter, .expect = expect},
+                         .seeds = {address_},
+                         .promised = candidacy.promised};
     for (const uint64_t seed : seeds) known.seeds.insert(address_of_server(seed));
     search_.emplace(Search::Parts{loop_, messenger_.emplace(loop_, network_), disk_, "data"}, std::move(known),
                     [this](Result<Verdict> verdict) {
@@ -172,14 +172,14 @@ TEST(Founding, HalfOfALongListDoesNotFound) {
 }
 
 TEST(Founding, SeedThatNamesThisServerIsNoOtherServer) {
-  const Knowledge known{.own = {.self = {"10.0.0.1:1", "a", "u"}, .expect = 1}, .seeds = {"10.0.0.1:1", "a:1"}};
+  const BootstrapState known{.own = {.self = {"10.0.0.1:1", "a", "u"}, .expect = 1}, .seeds = {"10.0.0.1:1", "a:1"}};
   EXPECT_EQ(judge(known, {{"a:1", known.own}}).step, Verdict::Step::Found);
   EXPECT_EQ(judge(known, {{"a:1", Error{Code::Unavailable, "refused"}}}).step, Verdict::Step::Wait);
 }
 
 TEST(Founding, SeedWithoutAReportMayHaveData) {
   const ServerReport other{.self = {"b:1", "b", "v"}, .expect = 2};
-  const Knowledge known{.own = {.self = {"a:1", "a", "u"}, .expect = 2}, .seeds = {"a:1", "b:1", "c:1"}};
+  const BootstrapState known{.own = {.self = {"a:1", "a", "u"}, .expect = 2}, .seeds = {"a:1", "b:1", "c:1"}};
   EXPECT_EQ(judge(known, {{"b:1", other}, {"c:1", Error{Code::Unavailable, "refused"}}}).founders.size(), 2);
   EXPECT_TRUE(judge(known, {{"b:1", other}, {"c:1", Error{Code::Unknown, "closed"}}}).founders.empty());
 }
