@@ -152,7 +152,9 @@ void Batcher::send() {
     if (entry.alone) break;
   }
   busy_ = true;
-  // The reads show which writes are refused. They would be half of the work of a transaction that succeeds.
+  // A failed transaction does not report which compare has failed, so its failure branch reads the compared keys. These
+  // reads would be half of the work of a transaction that succeeds. So a batch of several writes has the reads only
+  // after a refusal.
   std::vector<std::string> reads;
   for (size_t i = 0; (expects_refusal_ || count == 1) && i < batch.request.compare.size(); ++i) {
     reads.push_back(batch.request.compare[i].key);
@@ -180,7 +182,7 @@ void Batcher::on_response(size_t count, const std::vector<std::string>& keys, co
 
 // Ends the writes whose own conditions do not hold. The other writes stay first in line.
 void Batcher::on_refusal(size_t count, const std::vector<std::string>& keys, const TxnResponse& response) {
-  if (keys.empty()) return;
+  if (keys.empty()) return;  // the batch is sent again, with the reads
   std::map<std::string_view, const RangeResponse*> reads;
   for (size_t i = 0; i < keys.size(); ++i) reads[keys[i]] = response.range(i);
   std::vector<std::pair<Entry, size_t>> refused;
@@ -202,6 +204,8 @@ void Batcher::on_refusal(size_t count, const std::vector<std::string>& keys, con
   for (auto& [entry, index] : refused) entry.done(Written{.refused_by = index, .repeated = entry.repeated});
 }
 
+// A temporary error retries the batch after a pause. Any other error may be caused by one write, so each write of the
+// batch is then sent alone.
 void Batcher::on_error(size_t count, const Error& error) {
   if (error.code != Code::Unavailable && error.code != Code::Unknown) {
     if (count == 1) return fail_first(error);

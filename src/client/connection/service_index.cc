@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "client/connection/slices.h"
+#include "foundation/base/check.h"
 
 namespace witan::client {
 namespace {
@@ -20,7 +21,7 @@ RangeRequest keys_below(const std::string& prefix) { return {.key = prefix, .ran
 
 enum class Failure : uint8_t { None, Warning, Silent, Critical };  // from best to worst
 
-// Returns the worst of the checks whose elements of `failures` start with `owner`.
+// Returns the worst status in Node::failures for `owner`, which is "<instance id>/", or "/" for the whole node.
 Failure worst_failure(const std::set<std::string>& failures, const std::string& owner) {
   const auto worst = failures.lower_bound(owner);
   if (worst == failures.end() || !worst->starts_with(owner)) return Failure::None;
@@ -43,8 +44,8 @@ ServiceIndex::~ServiceIndex() {
   discard(loop_, std::move(outdated_));
 }
 
-// Other registries keep the case of a name in their keys. All spellings with the same first letter lie between the
-// spelling in upper case and the spelling in lower case.
+// Service names ignore case, but other registries keep the case in their keys. For "web", the ranges "WEB/" to "Web/"
+// and "wEB/" to "web/" contain all spellings. One range from "WEB/" to "web/" would contain most other services, too.
 std::vector<RangeRequest> ServiceIndex::ranges() const {
   std::vector<RangeRequest> all = {keys_below(prefix_)};
   if (service_.empty()) return all;
@@ -103,7 +104,8 @@ void ServiceIndex::apply_own(std::string_view names, const TableChange& change) 
   change.deleted ? remove_instance(path) : add_instance(path, change.item);
 }
 
-// The path depends on the value, because the node is named after the address.
+// The node of a foreign instance is named after the address in the value. So a new value can change the path, and a
+// deletion needs foreign_paths_ to find the path.
 void ServiceIndex::apply_foreign(const TableChange& change) {
   const std::string key(change.item.key());
   const auto old = foreign_paths_.extract(key);
@@ -121,7 +123,7 @@ void ServiceIndex::apply_check(std::string_view node_name, const TableChange& ch
   if (found == nodes_.end()) return;
   Node& node = found->second;
   const std::string key(change.item.key());
-  std::string now;
+  std::string now;  // the check's new element of Node::failures; empty if the check passes, is invalid or is deleted
   if (!change.deleted) {
     const auto check = registry::decode_check(source_of(change.item), change.item.value());
     if (check && check->status != registry::Status::Passing) {
@@ -134,7 +136,7 @@ void ServiceIndex::apply_check(std::string_view node_name, const TableChange& ch
   if (before == now) return;
   const auto mark_owner = [&](std::string_view failure) {
     const std::string_view id = first_segment(failure);
-    mark(id.empty() ? fmt::format("{}/", node_name) : fmt::format("{}/{}/", node_name, id));
+    mark_outdated(id.empty() ? fmt::format("{}/", node_name) : fmt::format("{}/{}/", node_name, id));
   };
   if (!before.empty()) {
     node.checks.erase(old);
@@ -155,36 +157,37 @@ void ServiceIndex::apply_node(std::string_view name, const TableChange& change) 
   if (!change.deleted) {
     if (auto node = registry::decode_node(source_of(change.item), change.item.value())) address = node->address;
   }
-  if (std::exchange(found->second.address, address) != address) mark(fmt::format("{}/", name));
+  if (std::exchange(found->second.address, address) != address) mark_outdated(fmt::format("{}/", name));
 }
 
 void ServiceIndex::add_instance(const std::string& path, const Item& item) {
   instances_.insert_or_assign(path, item);
   const std::string node(first_segment(path));
   if (nodes_.try_emplace(node).second) unread_nodes_.insert(node);
-  mark(path);
+  mark_outdated(path);
 }
 
 void ServiceIndex::remove_instance(const std::string& path) {
   if (instances_.erase(path) == 0) return;
-  mark(path);
+  mark_outdated(path);
   const std::string name(first_segment(path));
   const auto next = instances_.lower_bound(name + '/');
-  if (next != instances_.end() && first_segment(next->first) == name) return;
+  const bool node_has_instances = next != instances_.end() && first_segment(next->first) == name;
+  if (node_has_instances) return;
   Node node = std::move(nodes_.extract(name).mapped());
   unread_nodes_.erase(name);
   discard(loop_, std::move(node.checks));
   discard(loop_, std::move(node.failures));
 }
 
-void ServiceIndex::mark(std::string prefix) {
+void ServiceIndex::mark_outdated(std::string prefix) {
   const bool all_outdated = !outdated_.empty() && outdated_.begin()->empty();
   if (!all_outdated) outdated_.insert(std::move(prefix));
 }
 
 // ---- The instance set ---------------------------------------------------------------------------------
 
-// Returns nothing for a key that is a problem or belongs to another service. The first prefix of the settings that fits
+// Returns nothing for a key that is invalid or belongs to another service. The first prefix of the settings that fits
 // decides the format, as in registry::Catalog.
 std::optional<registry::Service> ServiceIndex::decode_instance(const Item& item) const {
   const auto if_valid = [](Result<registry::Service> service) {
@@ -208,7 +211,9 @@ std::optional<InstanceEntry> ServiceIndex::entry_at(const std::string& path) con
   const auto found = instances_.find(path);
   std::optional<registry::Service> service = found == instances_.end() ? std::nullopt : decode_instance(found->second);
   if (!service) return std::nullopt;
-  const Node& node = nodes_.find(first_segment(path))->second;
+  const auto found_node = nodes_.find(first_segment(path));
+  CHECK(found_node != nodes_.end());
+  const Node& node = found_node->second;
   const Failure failure =
       std::max(worst_failure(node.failures, registry::segment(service->id) + '/'), worst_failure(node.failures, "/"));
   InstanceEntry entry{.node = std::move(service->node),
@@ -226,6 +231,9 @@ std::optional<InstanceEntry> ServiceIndex::entry_at(const std::string& path) con
   return entry;
 }
 
+// Walks the paths of each outdated prefix in ascending order. The walk merges the paths of the index and of
+// `instances`, because a new instance is only in the index, and a removed instance is only in `instances`. The cursor
+// lets the next slice resume, and skips the paths that an enclosing prefix has covered.
 bool ServiceIndex::update(InstanceSet& instances) {
   for (size_t i = 0; i < kSliceKeys && !outdated_.empty(); ++i) {
     const std::string& prefix = *outdated_.begin();
