@@ -21,6 +21,7 @@ constexpr std::string_view kHashedSecret = "hashed-secret:";
 constexpr size_t kMaxCachedIntervals = 500'000;
 constexpr size_t kMaxCachedSubjects = 100'000;
 
+// Returns the revision of the password: 7 for "user:7:alice".
 uint32_t credentials_of(std::string_view subject) {
   uint32_t credentials = 0;
   std::from_chars(subject.data() + kUserScheme.size(), subject.data() + subject.size(), credentials);
@@ -31,16 +32,20 @@ void add_read_all(std::vector<Rule>& rules, Resource resource) {
   rules.push_back({resource, "", true, Rule::Level::Read});
 }
 
+// Consul's two built-in policies have no record. The management policy needs only one rule, because Rights::compile()
+// turns the right to write ACLs into all rights. `elsewhere` marks a record that is valid only in other datacenters.
 void add_policy(std::vector<Rule>& rules, const Tables& tables, std::string_view id) {
   if (id == kManagementPolicy) return rules.push_back({Resource::Acl, "", true, Rule::Level::Write});
   if (id == kReadOnlyPolicy) {
+    // Skips Resource::Key, which only etcd's grants cover.
     for (size_t i = 1; i < kResources; ++i) add_read_all(rules, static_cast<Resource>(i));
   } else if (const Policy* const policy = tables.policy(id); policy != nullptr && !policy->elsewhere) {
     std::ranges::copy(policy->rules, std::back_inserter(rules));
   }
 }
 
-// Identities stand for the rules that Consul gives them.
+// Appends the rules of all policies, templates and identities of a token or role. A service or node identity is
+// Consul's shorthand for a fixed set of rules.
 void add_links(std::vector<Rule>& rules, const Tables& tables, const Links& links) {
   for (const std::string& id : links.policies) add_policy(rules, tables, id);
   for (const TemplateLink& link : links.templates) {
@@ -62,14 +67,16 @@ void add_links(std::vector<Rule>& rules, const Tables& tables, const Links& link
   }
 }
 
-std::string text_of_sources(std::span<const std::string> roles, const Links& links) {
+// Returns the key for Judge::by_sources_, such as "r5:admins3:web". Each name follows its kind and its length, so that
+// the key is unambiguous.
+std::string cache_key_of_sources(std::span<const std::string> roles, const Links& links) {
   std::string text;
   const auto add = [&](char kind, const std::string& name) { text += fmt::format("{}{}:{}", kind, name.size(), name); };
   for (const std::string& role : roles) add('r', role);
   for (const std::string& policy : links.policies) add('p', policy);
   for (const Identity& service : links.services) add(service.elsewhere ? '-' : 's', service.name);
   for (const Identity& node : links.nodes) add(node.elsewhere ? '-' : 'n', node.name);
-  // The rules count, because two releases may fill one template differently.
+  // The key includes the rules of a template, because two releases may expand the same template differently.
   if (!links.templates.empty())
     add('t', std::string(encode(Tables{.roles = {{.links = {.templates = links.templates}}}}).view()));
   return text;
@@ -132,8 +139,10 @@ Standing Judge::standing_if_enabled(std::string_view subject, WallTime now) cons
     }
     cached = by_subject_.emplace(subject, look_up(subject)).first;
   }
-  const int64_t end = cached->second.expires_at_ms;
-  return end != 0 && now.ms >= end ? Standing{none_, false, kAnonymousOwner} : cached->second.standing;
+  // The expiry is checked at each call, because a token expires without a change of the tables.
+  const int64_t expires_at_ms = cached->second.expires_at_ms;
+  const bool has_expired = expires_at_ms != 0 && now.ms >= expires_at_ms;
+  return has_expired ? Standing{none_, false, kAnonymousOwner} : cached->second.standing;
 }
 
 Judge::Cached Judge::look_up(std::string_view subject) const {
@@ -145,6 +154,7 @@ Judge::Cached Judge::look_up(std::string_view subject) const {
     if (user != nullptr && (credentials == 0 || credentials == user->credentials)) {
       return {{rights_of(user->roles, {}), true, user->created}};
     }
+    // A certificate or SASL has proven a name that is no user.
     if (credentials == 0) return {{anonymous().standing.rights, false, kAnonymousOwner}};
   } else if (const Token* const token = tables_->token(accessor_of(subject))) {
     return {{rights_of(token->roles, token->links), true, token->created}, token->expires_at_ms};
@@ -152,6 +162,7 @@ Judge::Cached Judge::look_up(std::string_view subject) const {
   return {{none_, false, kAnonymousOwner}};
 }
 
+// A caller without credentials has the rights of Consul's anonymous token and of the role "anonymous" together.
 Judge::Cached Judge::anonymous() const {
   const Token* const stored = tables_->token(kAnonymousToken);
   Token token = stored == nullptr ? Token() : *stored;
@@ -161,7 +172,7 @@ Judge::Cached Judge::anonymous() const {
 
 RightsPtr Judge::rights_of(std::span<const std::string> roles, const Links& links) const {
   if (std::ranges::find(roles, kRoot) != roles.end()) return root_;
-  RightsPtr& rights = by_sources_[text_of_sources(roles, links)];
+  RightsPtr& rights = by_sources_[cache_key_of_sources(roles, links)];
   if (rights != nullptr) return rights;
   std::vector<Grant> grants;
   std::vector<Rule> rules;
@@ -173,6 +184,7 @@ RightsPtr Judge::rights_of(std::span<const std::string> roles, const Links& link
     add_links(rules, *tables_, role->links);
   }
   rights = std::make_shared<const Rights>(Rights::compile(grants, rules, tables_->settings.default_allow));
+  // compile() drops all denials for a caller who may write ACLs. From feature level 11 on, the denials apply (core C6).
   if (rights->is_root() && tables_->denials_bind_root)
     rights = std::make_shared<const Rights>(Rights::root_except(rules));
   cached_intervals_ += rights->intervals();
@@ -180,6 +192,7 @@ RightsPtr Judge::rights_of(std::span<const std::string> roles, const Links& link
 }
 
 const Token* Judge::token_with_secret(std::string_view secret) const {
+  // A stored hash must not work as a credential.
   if (secret.starts_with(kHashedSecret)) return nullptr;
   if (by_secret_.empty()) {
     for (const Token& token : tables_->tokens) {

@@ -1,4 +1,5 @@
-// Judge: finds the rights of a subject in one version of the tables. The store has one, and so has each API loop.
+// Judge: resolves an authenticated caller to its Rights, in one immutable version of the users, roles, policies and
+// tokens (tables.h). The store and each API loop have their own Judge.
 //
 // A *subject* names a caller whose credentials an API has verified. It is one of the principals of a command:
 //   ""                  a caller without credentials
@@ -23,28 +24,31 @@
 namespace witan::auth {
 
 inline constexpr std::string_view kMemberSubject = "member:";
+// `credentials` is the revision of the password, so that a new password invalidates earlier logins.
 std::string user_subject(std::string_view name, uint32_t credentials);
 std::string token_subject(std::string_view accessor);
 // Empty if the subject is of another kind.
 std::string_view user_of(std::string_view subject);
 std::string_view accessor_of(std::string_view subject);
-// The subject among the principals of a command.
+// Returns the subject among the principals of a command, which also include the identities for ZooKeeper's ACLs.
+// "member:" and "super:" have precedence; otherwise the last user or token counts.
 std::string_view subject_of(std::span<const std::string_view> principals);
 // For logs: "user alice", "token <accessor>", "anonymous".
 std::string describe_subject(std::string_view subject);
 
-// A form of Token::secret by which a Judge recognizes the secret, and which is no secret itself. A hashed secret is
-// returned unchanged.
+// Returns a hash that can replace Token::secret in the tables. A Judge still recognizes the secret then, but does not
+// accept the hash as a credential. A secret that is hashed already is returned unchanged.
 std::string hashed_secret(std::string_view secret);
 
-// The owner of the leases and limits of all callers without credentials. No record has this revision.
+// The owner id that all callers without credentials share. No user or token is created at revision 1.
 inline constexpr uint32_t kAnonymousOwner = 1;
 
+// The authorization of one caller: its rights, and the account that its leases and limits belong to.
 struct Standing {
   // Never null. A certificate without a user has the rights of the anonymous role; a stale login or token has none.
   RightsPtr rights;
   bool known = true;   // false: the user or token does not exist, has expired, or has a new password
-  uint32_t owner = 0;  // 0: no limits apply
+  uint32_t owner = 0;  // identifies the user or token by the revision of its creation; 0: no limits apply
 };
 
 // Compiles rights at their first use. Not thread-safe, also through const references.
@@ -70,11 +74,13 @@ class Judge {
  private:
   struct Cached {
     Standing standing;
-    int64_t expires_at_ms = 0;
+    int64_t expires_at_ms = 0;  // of a token; 0: never
   };
 
+  // Resolves a subject that is not in `by_subject_`.
   Cached look_up(std::string_view subject) const;
   Cached anonymous() const;
+  // Compiles the grants and rules of `roles` and `links`, unless `by_sources_` has the result.
   RightsPtr rights_of(std::span<const std::string> roles, const Links& links) const;
 
   TablesPtr tables_ = std::make_shared<const Tables>();
@@ -82,7 +88,7 @@ class Judge {
   RightsPtr none_ = std::make_shared<const Rights>(Rights::compile({}, {}, false));
   mutable absl::flat_hash_map<std::string, Cached> by_subject_;
   mutable absl::flat_hash_map<std::string, RightsPtr> by_sources_;  // subjects with equal roles and links share rights
-  mutable size_t cached_intervals_ = 0;
+  mutable size_t cached_intervals_ = 0;                             // the size of the rights in `by_sources_`
   mutable absl::flat_hash_map<std::string_view, const Token*> by_secret_;  // empty until the first look-up
   mutable bool has_hashed_secrets_ = false;                                // in `by_secret_`
 };

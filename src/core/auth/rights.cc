@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "foundation/base/check.h"
 #include "foundation/base/coding.h"
 #include "foundation/base/digest.h"
 
@@ -28,7 +29,8 @@ constexpr uint8_t verbs_of(Rule::Level level) {
   return 0;
 }
 
-// The rules of one resource.
+// Finds the rule that decides for a name, among Consul's rules of one resource: an exact rule, or else the rule with
+// the longest prefix. Among rules for the same name the highest level wins, and Deny is the highest.
 class RuleIndex {
  public:
   void add(const Rule& rule) {
@@ -71,35 +73,42 @@ void Rights::append(Steps& steps, std::string_view begin, uint8_t verbs) {
   if (verbs != (steps.empty() ? 0 : steps.back().verbs)) steps.push_back({std::string(begin), verbs});
 }
 
+// Computes the union of etcd's grants, whose ranges may overlap, by a sweep over the bounds of the ranges. Each grant
+// counts +1 at its beginning and -1 at its end. The running sum over the sorted bounds is then the number of grants
+// that cover a key, and a verb is allowed where that sum is positive.
 Rights::Steps Rights::steps_of(std::span<const Grant> grants) {
-  struct Opened {
+  struct Coverage {
     int64_t reads = 0;
     int64_t writes = 0;
   };
-  std::map<std::string, Opened> bounds;
+  std::map<std::string, Coverage> deltas;  // by bound
   const auto count = [&](const std::string& at, const Grant& grant, int64_t sign) {
-    Opened& opened = bounds[at];
-    opened.reads += grant.type == Grant::Type::Write ? 0 : sign;
-    opened.writes += grant.type == Grant::Type::Read ? 0 : sign;
+    Coverage& delta = deltas[at];
+    delta.reads += grant.type == Grant::Type::Write ? 0 : sign;
+    delta.writes += grant.type == Grant::Type::Read ? 0 : sign;
   };
   for (const Grant& grant : grants) {
     const bool unbounded = grant.end == std::string_view("\0", 1);
-    if (!grant.end.empty() && !unbounded && grant.end <= grant.begin) continue;
+    const bool is_single_key = grant.end.empty();
+    const bool is_empty_range = !is_single_key && !unbounded && grant.end <= grant.begin;
+    if (is_empty_range) continue;
     // No key is empty, so etcd's clients write "\0" for the first key.
     count(unbounded && grant.begin == grant.end ? "" : grant.begin, grant, 1);
-    if (!unbounded) count(grant.end.empty() ? grant.begin + '\0' : grant.end, grant, -1);
+    if (!unbounded) count(is_single_key ? grant.begin + '\0' : grant.end, grant, -1);
   }
   Steps steps;
-  Opened open;
-  for (const auto& [at, opened] : bounds) {
-    open = {open.reads + opened.reads, open.writes + opened.writes};
-    const int verbs = (open.reads > 0 ? kReadAndList : 0) | (open.writes > 0 ? bit_of(Verb::Write) : 0);
+  Coverage sum;
+  for (const auto& [at, delta] : deltas) {
+    sum = {sum.reads + delta.reads, sum.writes + delta.writes};
+    CHECK(sum.reads >= 0 && sum.writes >= 0);  // each counted range begins before it ends
+    const int verbs = (sum.reads > 0 ? kReadAndList : 0) | (sum.writes > 0 ? bit_of(Verb::Write) : 0);
     append(steps, at, static_cast<uint8_t>(verbs));
   }
   return steps;
 }
 
-// The same rules match all names between two adjacent bounds.
+// Consul's rules do not add up: the most specific rule decides. That rule can change only where the names of some rule
+// begin or end, so one look-up at each such bound gives the verbs up to the next bound.
 Rights::Steps Rights::steps_of(std::span<const Rule> rules, Resource resource, uint8_t unmatched) {
   RuleIndex index;
   std::set<std::string> bounds = {""};
@@ -130,6 +139,7 @@ Rights Rights::root_except(std::span<const Rule> rules) {
     const auto resource = static_cast<Resource>(i);
     if (resource == Resource::Key) continue;
     rights.steps_[i].clear();
+    // Only a denial limits root. A rule that allows less than all verbs does not.
     for (const Step& step : steps_of(rules, resource, kAllVerbs))
       append(rights.steps_[i], step.begin, step.verbs == 0 ? 0 : kAllVerbs);
   }
@@ -144,6 +154,7 @@ Rights Rights::compile(std::span<const Grant> grants, std::span<const Rule> rule
     const uint8_t unmatched = default_allow && resource != Resource::Acl ? kAllVerbs : 0;
     rights.steps_[i] = resource == Resource::Key ? steps_of(grants) : steps_of(rules, resource, unmatched);
   }
+  // A caller who may write ACLs could grant itself every other right.
   if (rights.allows(Resource::Acl, Verb::Write)) return root();
   rights.seal();
   return rights;
@@ -151,6 +162,7 @@ Rights Rights::compile(std::span<const Grant> grants, std::span<const Rule> rule
 
 void Rights::seal() {
   root_ = allows(Resource::Acl, Verb::Write);
+  // Root has all verbs or none on each name, so a single step from the lowest name on means that nothing is denied.
   unlimited_ = root_ && std::ranges::all_of(steps_, [](const Steps& steps) {
                  return steps.size() == 1 && steps.front().begin.empty();
                });
@@ -162,6 +174,7 @@ void Rights::seal() {
 bool Rights::finds(Resource resource, Verb verb, const Names& names, bool allowed) const {
   const Steps& steps = steps_[static_cast<size_t>(resource)];
   const auto matches = [&](uint8_t verbs) { return ((verbs & bit_of(verb)) != 0) == allowed; };
+  // The step before `next` covers the first name. The loop visits the further steps that begin inside the range.
   auto next = std::ranges::upper_bound(steps, names.begin, std::less<>(), &Step::begin);
   if (matches(next == steps.begin() ? 0 : std::prev(next)->verbs)) return true;
   for (; !names.single && next != steps.end() && (names.end.empty() || next->begin < names.end); ++next) {
@@ -204,6 +217,8 @@ size_t Rights::intervals() const {
   return count;
 }
 
+// For each resource, in the order of the enum, with all numbers as varints:
+//   number of steps | for each step: verbs | length of `begin` | `begin`
 std::string Rights::encode() const {
   std::string out;
   for (const Steps& steps : steps_) {

@@ -47,7 +47,8 @@ class Rights {
   }
   // True if the verb is allowed on at least one of `names`.
   bool allows_some(Resource resource, Verb verb, const Names& names) const;
-  // The first run of names from `from` on that all allow the verb. The views refer to `from` and to this object.
+  // Returns the first interval at or after `from` in which the verb is allowed. The views refer to `from` and to this
+  // object.
   std::optional<Names> next_allowed(Resource resource, Verb verb, std::string_view from) const;
   // The rights of an administrator, which znodes' ACLs do not limit.
   bool is_root() const { return root_; }
@@ -59,10 +60,14 @@ class Rights {
   static std::optional<Rights> decode(std::string_view bytes);
   // A digest of encode(), as 40 hexadecimal digits. Callers with equal digests may share answers.
   const std::string& digest() const { return digest_; }
+  // The number of intervals of all resources, as a measure of memory.
   size_t intervals() const;
 
  private:
-  // The verbs hold from `begin` to the next step. Adjacent steps differ, and names before the first have no verb.
+  // The rights on one resource are a step function over the sorted names: the verbs of a step hold from its `begin` up
+  // to the next step. Adjacent steps differ, and names before the first step have no verb. For example, grants to read
+  // [a, d) and to write [c, f) give these steps:
+  //   a: read, list    c: read, list, write    d: write    f: none
   struct Step {
     std::string begin;
     uint8_t verbs = 0;  // one bit for each Verb
@@ -70,10 +75,13 @@ class Rights {
   using Steps = std::vector<Step>;
 
   static Steps steps_of(std::span<const Grant> grants);
+  // `unmatched` are the verbs for the names that no rule matches.
   static Steps steps_of(std::span<const Rule> rules, Resource resource, uint8_t unmatched);
+  // Adds a step unless the verbs stay the same. `begin` must be above the last step.
   static void append(Steps& steps, std::string_view begin, uint8_t verbs);
   // True if one of `names` has the verb, or lacks it if `allowed` is false.
   bool finds(Resource resource, Verb verb, const Names& names, bool allowed) const;
+  // Computes the fields that are derived from `steps_`.
   void seal();
 
   std::array<Steps, kResources> steps_;
