@@ -9,7 +9,8 @@
 namespace witan::raft {
 namespace {
 
-// True if `b` has no command, or another command, at the index of the command of `a`.
+// Two diverged logs can use the same term at the same indexes, so a span also has the index and the checksum of its
+// first command after `first`. True if `b` has no command, or another command, at the index of the command of `a`.
 bool lacks_command(const TermSpans::Span& a, const TermSpans::Span& b) {
   if (a.command <= b.first || a.command > b.last) return false;
   if (a.command == b.command) return a.checksum != b.checksum;
