@@ -1,3 +1,13 @@
+// Two layers protect a key, and a caller other than root must pass both:
+//   rights  of the caller's user or token, from etcd's roles and Consul's policies (core/auth/rights.h)
+//   ACLs    of ZooKeeper, because a key such as "/a/b" is also a znode, and another API must not bypass its ACL
+// rights() is null while access control is off.
+//
+// A *trial* is a dry run of access control, which reports the rights that callers lack. Therefore a failed check
+// returns overlook(), which is false normally. In a trial, overlook() records the right and lets the check continue.
+//
+// The checks run at apply, so they must give the same result when a log is replayed. Therefore newer rules depend on
+// the feature level of the state (core C5).
 #include "core/store/authorize.h"
 
 #include <algorithm>
@@ -18,8 +28,11 @@ namespace {
 template <class T, class... Listed>
 constexpr bool is_one_of = (std::is_same_v<T, Listed> || ...);
 
-// True if `range` can contain a child of the znode whose path is the first `length` bytes of the range's beginning.
-// Requires that the next byte is at most '/': "/a-" is between "/a" and its children.
+// True if `range` can contain a direct child of the znode whose path is the first `length` bytes of range.begin. The
+// next byte must be at most '/'. For the znode "/a", a range can begin in three places:
+//   "/a-"     before all children: the range must extend beyond "/a/"
+//   "/a/b"    at a child
+//   "/a/b/c"  below a child: the range must extend beyond the subtree "/a/b/"
 bool reaches_children(const KeyRangeView& range, size_t length) {
   if (range.end.empty()) return true;
   if (range.begin[length] != '/') return range.end > std::string(range.begin.substr(0, length)) + '/';
@@ -40,6 +53,8 @@ bool may_write_znode(const State& state, const auth::Rights& rights, std::string
   return rights.allows(Resource::Key, Verb::Write, path) && !is_only_for_root(state, Verb::Write, one_key(path));
 }
 
+// ZooKeeper's clients create each ancestor of a path, so a user of the prefix "/apps/shop/" must be able to create
+// "/apps" and "/apps/shop".
 bool may_create_parent(const State& state, const auth::Rights& rights, const CreateZnode& create) {
   if (state.level() < kFeatureOfNarrowRights || has_member_settings(one_key(create.path))) return false;
   if (create.ephemeral || create.sequential || !create.value.empty()) return false;
@@ -74,8 +89,10 @@ bool Permit::is_user() const {
 
 bool Permit::allows(const Header& header, const Body& body) const {
   if (rights() == nullptr || rights()->is_unlimited()) return true;
-  const bool of_registry = std::holds_alternative<Txn>(body) || std::holds_alternative<LeaseGrant>(body);
-  if (of_registry && !header.needs.empty()) {
+  // The service registry writes internal keys for its callers. Its commands list the rights to check instead, such as
+  // the right to write a service. This check precedes the test for root, because a denial also binds root (core C6).
+  const bool can_list_needs = std::holds_alternative<Txn>(body) || std::holds_alternative<LeaseGrant>(body);
+  if (can_list_needs && !header.needs.empty()) {
     return std::ranges::all_of(header.needs, [this](const auth::Need& need) { return meets(need); });
   }
   if (rights()->is_root()) return true;
@@ -86,9 +103,11 @@ bool Permit::allows(const Header& header, const Body& body) const {
         } else if constexpr (std::is_same_v<T, LeaseGrant>) {
           return what.kind == LeaseKind::Etcd && is_user();
         } else if constexpr (std::is_same_v<T, LeaseRevoke>) {
+          // A ZooKeeper session may close only itself. Revoking any other lease counts as deleting its keys.
           if (what.kind == LeaseKind::ZooKeeper) return what.id == header.session;
           return is_user() && allows_keys_of(Verb::Write, what.id);
         } else if constexpr (is_one_of<T, ZnodeTxn, ZnodeReads>) {
+          // Each operation on a znode is checked when it runs, because the reply names the failed operation.
           if (missing_ != nullptr) try_out(what);
           return true;
         } else if constexpr (std::is_same_v<T, Revert>) {
@@ -97,6 +116,7 @@ bool Permit::allows(const Header& header, const Body& body) const {
           return overlook(auth::kMissingRoot, one_key("Alarm"));
         } else {
           // A ZooKeeper client needs a session before it can log in.
+          // All remaining commands need root.
           return is_one_of<T, SessionOpen, SessionAttach>;
         }
       },
@@ -122,7 +142,9 @@ bool Permit::allows_past(const KeyRangeView& range, Revision since) const {
 // A count of no keys returns only the revision, which the client library needs whatever its rights are.
 bool Permit::allows(const Range& range) const {
   const KeyRangeView& keys = range.range;
-  if (range.count_only && !keys.single && !keys.end.empty() && keys.end == keys.begin) return true;
+  const bool is_empty_range = !keys.single && !keys.end.empty() && keys.end == keys.begin;
+  if (range.count_only && is_empty_range) return true;
+  // A read of the past also sees the znodes that were deleted after its revision, so their ACLs apply, too.
   const bool is_past = range.revision > Revision(0) && range.revision < state_.revision;
   return is_past ? allows_past(range.range, range.revision + 1) : allows(Verb::Read, range.range);
 }
@@ -169,6 +191,7 @@ bool Permit::meets(const auth::Need& need) const {
       need.subject.empty() ? standing_.rights : state_.access.judge().standing(need.subject, now_).rights;
   if (!need.is_met_by(*held)) return false;
   if (need.resource != Resource::Entry || rights()->is_root()) return true;
+  // An entry of Consul's KV store is also a key of the tree, so the ACLs of znodes apply to the entry.
   const std::string key = need.root + need.name;
   return acls_allow(need.verb, {key, need.prefix ? auth::end_of_prefix(key) : "", !need.prefix});
 }
@@ -191,7 +214,7 @@ bool Permit::may_use(LeaseId lease) const {
 
 bool Permit::overlook(Verb verb, const KeyRangeView& range) const {
   if (missing_ == nullptr) return false;
-  // A lease may have a million keys. A refusal ends the search.
+  // A lease may have a million keys. The result false at this limit ends the caller's loop over the keys.
   constexpr size_t kMaxMissing = 128;
   missing_->push_back(auth::missing_right(Resource::Key, verb, {range.begin, range.end, range.single}));
   return missing_->size() < kMaxMissing;
@@ -207,6 +230,7 @@ bool Permit::overlook(const char* right, const KeyRangeView& range) const {
 void Permit::try_out(const ZnodeTxn& txn) const {
   const auto try_operation = [this]<class T>(const T& what) {
     if constexpr (std::is_same_v<T, CreateZnode>) {
+      // Creating a visible, existing znode fails with "node exists" with or without the right, so nothing is reported.
       const bool is_known =
           may_see(*rights(), what.path, ZnodePart::Existence) && state_.znodes().find(what.path).exists;
       if (is_known && !what.sequential) return;
@@ -230,12 +254,15 @@ void Permit::try_out(const ZnodeReads& reads) const {
 
 // ---- The ACLs of znodes, for callers of other APIs
 
-// A write may create, change or delete a key, so it needs all that ZooKeeper demands for these.
+// Checks the ACLs of the znodes in the range, and for a write also those of their parents. A write of another API may
+// create, change or delete a key. ZooKeeper demands WRITE on the znode for a change, and CREATE or DELETE on its
+// parent. The only write of a whole range is a deletion, and each znode in the range may be a parent, so each needs
+// DELETE.
 bool Permit::acls_allow(Verb verb, const KeyRangeView& range) const {
   const ZnodeTable::Rows& rows = state_.znode_rows.rows();
   if (rows.size() == 0) return true;
   const auto permits = [&](std::string_view key, const ZnodeRow& row) {
-    if (is_hidden(key)) return true;
+    if (is_hidden(key)) return true;  // a key below "/zookeeper" is not the znode of that name (core T5)
     if (verb != Verb::Write) return store::allows(row.acl, principals_, perm::kRead);
     return store::allows(row.acl, principals_, perm::kWrite) &&
            (range.single || store::allows(row.acl, principals_, perm::kDelete));
@@ -249,7 +276,8 @@ bool Permit::acls_allow(Verb verb, const KeyRangeView& range) const {
   if (verb != Verb::Write) return true;
   if (range.single)
     return parent_allows(range.begin, state_.znodes().exists(range.begin) ? perm::kDelete : perm::kCreate);
-  // The parents of the keys of a range are in the range, or are prefixes of its beginning.
+  // A parent outside of the range is a prefix of range.begin; the length 0 means the root. If the byte after a prefix
+  // is above '/', the range begins after all children of that prefix.
   for (size_t length = 0; length < range.begin.size(); ++length) {
     const auto next = static_cast<unsigned char>(range.begin[length]);
     if (next > '/' || (length == 0 && next != '/')) continue;
@@ -259,7 +287,7 @@ bool Permit::acls_allow(Verb verb, const KeyRangeView& range) const {
   return true;
 }
 
-// A missing parent would be implied, so the nearest existing ancestor decides.
+// A put creates missing parents implicitly (core T2), so the ACL of the nearest existing ancestor decides.
 bool Permit::parent_allows(std::string_view key, uint32_t permission) const {
   if (!is_znode(key) || key == "/") return true;
   std::string_view parent = parent_of(key);

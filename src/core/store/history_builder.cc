@@ -12,7 +12,7 @@
 namespace witan::store {
 namespace {
 
-constexpr Revision kFirstChange(2);
+constexpr Revision kFirstChange(2);  // an empty store has revision 1
 
 std::string key_for_error(std::string_view key) { return printable(key.substr(0, 200)); }
 
@@ -52,6 +52,8 @@ StoreBuilder::FromHistory::FromHistory(Revision compacted) : state_(*store_->sta
 
 StoreBuilder::FromHistory::~FromHistory() = default;
 
+// A change below the compacted revision has no history, and goes directly into the index. Later changes are collected
+// in one batch for each revision.
 Result<> StoreBuilder::FromHistory::add(const BuiltChange& change) {
   if (change.revision < std::max(last_, kFirstChange) || change.revision > kMaxRevision) {
     return fail(Code::Invalid, fmt::format("revision {} follows revision {}", change.revision, last_));
@@ -84,6 +86,7 @@ Result<> StoreBuilder::FromHistory::advance_to(Revision revision) {
   return {};
 }
 
+// Applies the open batch to the index, and appends the batch to the history, with the previous version of each key.
 void StoreBuilder::FromHistory::close_batch() {
   if (batch_ == nullptr) return;
   const Revision revision = batch_->revision;

@@ -37,12 +37,16 @@ std::optional<Revision> Past::revision_at(WallTime time) const {
   return state_.history.as_of(time, oldest());
 }
 
+// Predicts the worst case of the two compactions by size (core S3). From nine tenths of the memory quota on, the leader
+// may cut the history to a twentieth of the quota. Above `history_bytes`, only half of that limit counts as safe.
 bool Past::keeps(Revision revision, int64_t bytes) const {
   const int64_t quota = state_.settings.memory_quota_bytes;
   const int64_t needed = state_.history.bytes_after(revision) + bytes;
-  const bool is_tight = quota > 0 && store_.usage().memory_bytes + bytes >= quota / 10 * 9;
-  const bool is_long = state_.history.bytes_after(oldest()) + bytes > state_.settings.history_bytes;
-  return !(is_tight && needed > quota / 20) && !(is_long && needed > state_.settings.history_bytes / 2);
+  const bool is_memory_short = quota > 0 && store_.usage().memory_bytes + bytes >= quota / 10 * 9;
+  const bool is_history_full = state_.history.bytes_after(oldest()) + bytes > state_.settings.history_bytes;
+  const bool is_cut_for_memory = is_memory_short && needed > quota / 20;
+  const bool is_cut_for_length = is_history_full && needed > state_.settings.history_bytes / 2;
+  return !is_cut_for_memory && !is_cut_for_length;
 }
 
 const ChangeBatch& Past::batch(Revision revision) const { return *state_.history.at(revision).batch; }
@@ -71,13 +75,15 @@ std::vector<std::string_view> Past::parents(const KeyRangeView& range, size_t li
   if (range.contains("/")) out.emplace_back("/");
   const auto& rows = state_.directories.rows();
   auto row = rows.upper_bound(range.begin);
-  if (rows.find(range.begin) != nullptr) --row;
+  if (rows.find(range.begin) != nullptr) --row;  // gives the lower bound
   for (; out.size() < limit && row != rows.end() && range.contains(row->first); ++row) {
     if (row->first.view() != "/") out.push_back(row->first.view());
   }
   return out;
 }
 
+// The number of children has no history, so an earlier revision needs a search for a descendant that existed then. The
+// search is bounded, because no command is applied meanwhile.
 bool Past::was_parent(std::string_view path, Revision at) const {
   constexpr size_t kExaminedKeys = 16'384;
   if (path == "/") return true;
@@ -97,6 +103,7 @@ const Version* Past::version(std::string_view key, Revision at) const {
   return chain == nullptr ? nullptr : chain->at(at);
 }
 
+// A null version in the chain is a tombstone, which ends a life.
 std::vector<KeyLife> Past::lives(std::string_view key, Revision at) const {
   const VersionChain* const chain = chain_in(state_.index, key);
   std::vector<KeyLife> out;
@@ -129,6 +136,7 @@ int64_t Past::highest_sequence(std::string_view path) const {
   return std::min(Revert::kMaxSequence, std::max(sequence(path), state_.znode_history.highest_sequence(path)));
 }
 
+// A znode that was deleted at `since` is not visible at that revision, so only the ACLs of later deletions count.
 bool Past::may_read(const KeyRangeView& range, Revision since) const {
   return permit_ == nullptr || permit_->allows_past(range, since + 1);
 }

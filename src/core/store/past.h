@@ -1,4 +1,7 @@
 // Past: reads the keys of a store at all revisions of its history, for `witan history` and `witan undo`.
+//
+// Past is a read-only view that joins three sources: the versions of each key (index.h), the changes of each revision
+// (history.h), and the earlier metadata of znodes (znode_history.h). All three reach back to the last compaction.
 #pragma once
 
 #include <cstddef>
@@ -17,6 +20,7 @@ class Permit;
 class Store;
 struct State;
 
+// The *traits* of a znode: ZooKeeper's metadata that is stored apart from the versions of the key.
 struct ZnodeTraits {
   std::string acl;
   int64_t acl_version = 0;
@@ -26,20 +30,21 @@ struct ZnodeTraits {
 
 // A key from its creation to its deletion.
 struct KeyLife {
-  const Version* last = nullptr;
-  Revision deleted;  // 0: the key exists
+  const Version* last = nullptr;  // the newest version of this life
+  Revision deleted;               // 0: the key exists
 };
 
 // No command may be applied while a Past, or a view or pointer from it, is in use. Revisions in arguments must lie
 // between oldest() and revision(). Only the functions that begin with `may` judge the caller.
 class Past {
  public:
-  // Without a permit, the caller has all rights. `lead` is the one that the member has observed so far.
+  // Without a permit, the caller has all rights. `lead` states how far the timestamps of log entries have been ahead of
+  // this member's clock so far (stamp_lead.h).
   explicit Past(const Store& store, const Permit* permit = nullptr, StampLead lead = {});
 
   Revision revision() const;
   Revision oldest() const;
-  uint32_t level() const;
+  uint32_t level() const;  // the feature level (core C5)
   const BackupRecord& backups() const;
   // The memory of the data without its history, and the quota; a quota of at most 0 is none.
   int64_t memory() const;
@@ -56,9 +61,10 @@ class Past {
   // The znodes whose access list or kind the revision has replaced.
   std::vector<std::string_view> paths_with_new_traits(Revision revision) const;
 
-  // The first `limit` keys in the range that exist or have a past.
+  // The first `limit` keys in the range, including deleted keys that are still in the history.
   std::vector<std::string_view> keys(const KeyRangeView& range, size_t limit) const;
-  // The first `limit` paths in the range that have a directory now, and the root.
+  // The first `limit` paths in the range that have a directory (the counters of a znode's children) now. The root
+  // always counts.
   std::vector<std::string_view> parents(const KeyRangeView& range, size_t limit) const;
   // True for the root, and for a znode that had a descendant. For the past, only the first 16,384 keys are examined.
   bool was_parent(std::string_view path, Revision at) const;
@@ -71,12 +77,13 @@ class Past {
 
   // The oldest revision whose traits are recorded. traits() treats older revisions as this one.
   Revision traits_since() const;
-  // The defaults for a key that is no znode.
+  // Returns the defaults for a key that is no znode.
   ZnodeTraits traits(std::string_view key, Revision at) const;
   // The number of the next sequential child of a path: now, and the highest in the history.
   int64_t sequence(std::string_view path) const;
   int64_t highest_sequence(std::string_view path) const;
 
+  // Whether the caller may read the range at all revisions from `since` on.
   bool may_read(const KeyRangeView& range, Revision since) const;
   bool may_write(const RevertedKey& item) const;
   bool may_set_parent_acl(std::string_view path) const;

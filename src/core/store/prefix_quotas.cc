@@ -10,16 +10,18 @@
 
 #include "core/store/accounting.h"
 #include "core/store/state.h"
+#include "foundation/base/check.h"
 
 namespace witan::store {
 
 namespace {
 
-// Covers the limits. The usage follows from the commands, and a member with another usage soon has other keys.
+// Returns the quota's part of the digest by which members compare their states (core S7). The usage is omitted: a
+// member with a wrong usage soon accepts other writes, and the digest of the keys then differs.
 Digest digest_of_quota(const PrefixQuota& quota) {
   RowHash hash(RowHash::Kind::PrefixQuota);
   hash.bytes(quota.prefix).number(quota.max_bytes).number(quota.max_keys);
-  // Neither can be set below kFeatureOfTenants.
+  // These fields are hashed only if they are set, so that the digest below kFeatureOfTenants stays the same (core C5).
   if (quota.max_memory >= 0 || quota.excess != PrefixQuota::Excess()) {
     hash.number(quota.max_memory).number(quota.excess.bytes).number(quota.excess.keys).number(quota.excess.memory);
   }
@@ -39,13 +41,15 @@ bool is_valid_quota(const QuotaChange& change, uint32_t level) {
   if (change.max_bytes < -1 || change.max_keys < -1 || change.max_memory < 0) return false;
   const bool in_registry = change.prefix.starts_with(kRegistryPrefix);
   if (level < kFeatureOfTenants) return !in_registry && !change.limits_memory;
-  // Rejects limits for which no key would ever count.
+  // The keys of the registry count only for memory, and some count under another name. Rejects the limits for which no
+  // key would ever count.
   return !in_registry ||
          (change.max_bytes == -1 && change.max_keys == -1 && charged_name(change.prefix) == change.prefix);
 }
 
-// The usage that came from the reserve of the `old` quota is no excess. Otherwise a script that sets the same quota
-// again and again would let the prefix grow each time.
+// Returns the usage of `quota` above each of its limits. The usage is first capped at the limit plus the excess of the
+// `old` quota, because the rest came from the reserve. Otherwise a script that sets the same quota again and again
+// would turn the reserve into excess, and let the prefix grow each time.
 PrefixQuota::Excess excess_of(const PrefixQuota& quota, const PrefixQuota& old) {
   const auto above = [](int64_t used, int64_t limit, int64_t old_limit, int64_t old_excess) {
     if (old_limit >= 0 && used - old_excess > old_limit) used = old_limit + old_excess;
@@ -56,7 +60,8 @@ PrefixQuota::Excess excess_of(const PrefixQuota& quota, const PrefixQuota& old) 
           .memory = above(quota.memory, quota.max_memory, old.max_memory, old.excess.memory)};
 }
 
-// Visits the rows of a table whose paths begin with `prefix`, and the row whose metadata_name() may be `prefix`.
+// Visits the entries of a table whose paths begin with `prefix`. For "/shop/" it also visits "/shop", whose metadata
+// counts for that prefix (see metadata_name()).
 void visit_rows_at(const auto& table, std::string_view prefix, const auto& visit) {
   for (const std::string_view path : {prefix.substr(0, prefix.size() - 1), prefix}) {
     if (const auto* const row = table.find(path)) visit(path, *row);
@@ -66,7 +71,7 @@ void visit_rows_at(const auto& table, std::string_view prefix, const auto& visit
   }
 }
 
-// The charges of the items at `prefix` that count for `quota`.
+// Sums the charges of the keys, hidden znodes (core T5), metadata and directories at `prefix` that count for `quota`.
 int64_t charges_at(const State& state, std::string_view prefix, const PrefixQuota& quota) {
   int64_t sum = 0;
   const auto add = [&](std::string_view name, int64_t charge) { sum += quota.counts_memory_of(name) ? charge : 0; };
@@ -153,6 +158,8 @@ void PrefixQuotas::note_undo() {
   }
 }
 
+// A snapshot may be damaged, so the fields are validated. apply() appends the row, and the saved state then replaces
+// the excess that apply() has computed.
 bool PrefixQuotas::restore(const QuotaChange& limits, Saved saved) {
   const PrefixQuota::Excess& excess = saved.excess;
   constexpr int64_t kMaxHistory = int64_t{1} << 60;  // further charges cannot overflow
@@ -180,7 +187,9 @@ bool PrefixQuotas::restore(const QuotaChange& limits, Saved saved) {
   return true;
 }
 
+// The search for the enclosing row can start at the previous row, for the reason given at innermost().
 void PrefixQuotas::link_rows() {
+  CHECK(histories_.size() == rows_.size());
   enclosing_.assign(rows_.size(), kNoRow);
   for (size_t row = 1; row < rows_.size(); ++row) enclosing_[row] = climb(row - 1, rows_[row].prefix);
   limits_memory_ = std::ranges::any_of(rows_, [](const PrefixQuota& quota) { return quota.max_memory >= 0; });
@@ -191,8 +200,9 @@ size_t PrefixQuotas::climb(size_t row, std::string_view key) const {
   return row;
 }
 
-// All texts between a prefix and its key have that prefix. So each prefix of the key encloses the last row before the
-// key.
+// Finds the last row at or before the key, and climbs outwards. With the rows "/a" and "/a/b", the key "/a/c" finds
+// "/a/b" and climbs to "/a". No match is missed, because all strings that sort between a prefix of the key and the key
+// itself begin with that prefix.
 size_t PrefixQuotas::innermost(std::string_view key) const {
   const auto above = std::ranges::upper_bound(rows_, key, {}, &PrefixQuota::prefix);
   if (above == rows_.begin()) return kNoRow;
@@ -221,6 +231,7 @@ void PrefixQuotas::count_usage(PrefixQuota& quota) const {
 
 int64_t PrefixQuotas::present_memory(const PrefixQuota& quota) const {
   int64_t sum = charges_at(state_, quota.prefix, quota);
+  // A companion key holds the attributes or the lock-delay of a Consul entry, and counts for the prefix of the entry.
   for (const std::string_view companion : kCompanionPrefixes) {
     const std::string prefix = std::string(companion) + quota.prefix;
     // A prefix such as "/" contains its own companion keys, which are counted already.
@@ -260,19 +271,22 @@ void PrefixQuotas::charge_metadata(std::string_view path, int64_t before, int64_
 void PrefixQuotas::charge(std::string_view key, int64_t before, int64_t after) {
   for_each_charged(key, [&](size_t row) {
     rows_[row].memory += after - before;
+    // The old item moves to the history. A creation has no old item, but leaves an event in the history.
     add_history(row, before != 0 ? before : charge_of_creation(key));
   });
 }
 
-// Consecutive revisions share one entry until the entry has a 64th of the limit. So a prefix has few entries, and a
-// compaction in the middle of an entry frees at most that share too little. Above the limit the entries get larger.
+// Charges `bytes` to the revision that is being written. Consecutive revisions share one entry until the entry has a
+// 64th of the limit, or of the history if that is larger, so that a prefix has few entries. The price is that a
+// compaction in the middle of an entry frees nothing of that entry.
 void PrefixQuotas::add_history(size_t row, int64_t bytes) {
   constexpr int64_t kEntries = 64;
   PrefixQuota& quota = rows_[row];
   std::vector<HistoryCharge>& history = histories_[row];
   const Revision at = state_.revision + 1;
   const int64_t share = std::max(quota.max_memory, quota.history) / kEntries;
-  if (history.empty() || (history.back().last != at && history.back().bytes >= share)) history.emplace_back();
+  const bool needs_new_entry = history.empty() || (history.back().last != at && history.back().bytes >= share);
+  if (needs_new_entry) history.emplace_back();
   history.back().last = at;
   history.back().bytes += bytes;
   quota.history += bytes;
@@ -287,6 +301,7 @@ void PrefixQuotas::settle() {
     counted_leases_[kind] += added;
     for (const size_t row : rows_of_leases(static_cast<LeaseKind>(kind))) rows_[row].memory += kLeaseCharge * added;
   }
+  // After a compaction, the charges of the compacted revisions are freed.
   if (settled_ == state_.compacted) return;
   settled_ = state_.compacted;
   for (size_t row = 0; row < rows_.size(); ++row) {

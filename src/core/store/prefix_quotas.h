@@ -1,8 +1,16 @@
 // PrefixQuotas: the limits for the keys with a prefix, for the writes of all APIs (core S8).
 //
-// A limit of memory works like this. Each key, row of a znode and directory has a charge (accounting.h). When the item
-// is replaced or deleted, its charge moves to the history of the prefix, and stays there until the revision is
-// compacted. So each write raises the memory, a delete leaves the memory as it is, and only compaction lowers it.
+// A quota can limit the number of keys, their bytes, and their memory. The quotas are the *rows* of a table that is
+// sorted by prefix. Prefixes can be nested, and each row is linked to the row that encloses it. A write finds the
+// innermost row of its key, and follows the links outwards.
+//
+// Only the memory includes metadata and history. Each key, each znode's metadata and each directory has a *charge*, an
+// estimate of its memory (accounting.h). When the item is replaced or deleted, its charge moves to the history of the
+// prefix until the revision is compacted. So each write raises the memory, a delete leaves the memory as it is, and
+// only compaction lowers it.
+//
+// The usage can be above a limit for two reasons (quota_limits.h). The *excess* was there when the limit was set. The
+// *reserve* is additional room for the writes that keep an application running.
 #pragma once
 
 #include <array>
@@ -23,9 +31,8 @@ namespace witan::store {
 
 struct State;
 
-// The limits and the charges of history are replicated state. The history itself could not replace these charges,
-// because a snapshot omits its znode events. The usage of the present state is derived. A key counts for all quotas of
-// its prefixes.
+// The limits and the charges of history are replicated state. These charges cannot be recomputed from the history,
+// because a snapshot omits the znode events. The usage of the present keys is recomputed after a snapshot is loaded.
 class PrefixQuotas {
  public:
   // The charges of several consecutive revisions, which a compaction at `last` frees.
@@ -49,7 +56,7 @@ class PrefixQuotas {
   const std::vector<PrefixQuota>& rows() const { return rows_; }  // sorted by prefix
   const std::vector<HistoryCharge>& history_of(size_t row) const { return histories_[row]; }
 
-  // Visits all keys of a new prefix. A new limit of memory starts without history.
+  // Adds, changes or removes a quota. Scans all keys of a new prefix. A new limit of memory starts without history.
   Reason apply(const QuotaChange& change);
   // Records the excess of the quotas that exist when the level reaches kFeatureOfTenants.
   void record_excess();
@@ -138,6 +145,7 @@ class PrefixQuotas {
   std::vector<size_t> rows_of_leases(LeaseKind kind) const;
   // Computes enclosing_ and limits_memory_.
   void link_rows();
+  // Counts the bytes and the keys of a new quota.
   void count_usage(PrefixQuota& quota) const;
   // Replaces the limits of a row, and starts or stops counting its memory.
   void set_limits(size_t row, const QuotaChange& change);

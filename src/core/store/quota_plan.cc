@@ -1,4 +1,8 @@
-// PrefixQuotas::Plan: predicts the effect of a command on the quotas, because a BatchWriter can undo nothing.
+// PrefixQuotas::Plan: predicts the effect of a command on the quotas, because a BatchWriter cannot roll back.
+//
+// The plan sums a QuotaGrowth for each affected quota, and compares the sums with the limits at the end. Memory has two
+// sums. `present` is the net change of the live data. `written` is the growth including history, so a deletion does not
+// lower this sum. prefix_quotas.h explains rows and charges.
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -62,6 +66,8 @@ void PrefixQuotas::Plan::write(std::string_view key, size_t value_bytes, bool cr
   if (!quotas_.limits_memory_) return;
   add_memory(key, 0, charge_of_key(key, value_bytes) + (creates ? charge_of_creation(key) : 0));
   if (!creates || quotas_.innermost(charged_name(key)) == kNoRow || !is_znode(key)) return;
+  // A new znode needs a directory for each ancestor. After a delete in the same command, an existing directory may be
+  // gone, so all ancestors count.
   for (std::string_view path = key; path != "/";) {
     path = parent_of(path);
     // The ancestors of a directory have directories, too.
@@ -164,6 +170,7 @@ Failure PrefixQuotas::refusal(const Put& put) const {
   return plan.refusal(QuotaRoom::Limit);
 }
 
+// Counts only the puts first, because most transactions fit anyway. The deleted ranges are scanned only otherwise.
 Failure PrefixQuotas::refusal(std::span<const Operation* const> operations, bool despite_quota) const {
   const Index& index = state_.index;
   Plan plan(*this);

@@ -22,13 +22,16 @@ bool is_well_formed(const RevertedKey& item) {
   return !item.key.empty() && is_acl(item.acl) && has_valid_ttl && std::ranges::all_of(item.parents, is_ancestor);
 }
 
+// True if the key has not changed since the plan. The access list has its own version, because a change of the list
+// leaves the mod revision unchanged (core T4).
 bool is_as_expected(const State& state, const RevertedKey& item) {
   const Version* const present = state.index.latest(item.key);
   if ((present == nullptr ? Revision(0) : present->mod_revision) != item.expected) return false;
   return !is_znode(item.key) || state.znode_rows.of(item.key).acl_version == item.expected_acl;
 }
 
-// The version of the access list rises if the list of an existing znode changes.
+// Restores the *row* of a znode: its access list, kind and TTL. The version of the access list is not restored. It
+// rises if the list of an existing znode changes, as after ZooKeeper's setACL.
 void revert_row(const State& state, std::string_view path, ZnodeRow row, BatchWriter& writer) {
   const ZnodeRow present = state.znode_rows.of(path);
   const bool changes_acl = present.acl.view() != row.acl.view() && state.znodes().exists(path);
@@ -37,15 +40,20 @@ void revert_row(const State& state, std::string_view path, ZnodeRow row, BatchWr
   if (changes_acl) writer.announce_acl(path);
 }
 
-// The rows come first, because the events contain the access lists. The counters need the znodes, so they come last.
+// Restores a znode in three steps:
+//   1. The rows of its ancestors and its own row, because the watch events of step 2 contain the access lists.
+//   2. The value. This write also creates missing ancestors, as implied znodes without a key (core T2).
+//   3. The counters of sequential children, which need existing znodes. They only rise, so that no name repeats.
 void revert_znode(const State& state, const RevertedKey& item, BatchWriter& writer) {
   for (const RevertedParent& parent : item.parents) {
     const std::string_view path = item.key.substr(0, parent.length);
+    // An ancestor that has a key or metadata of its own keeps its present access list.
     if (parent.acl.empty() || state.index.latest(path) != nullptr || !state.znode_rows.of(path).is_plain()) continue;
     revert_row(state, path, {.acl = Blob(parent.acl)}, writer);
   }
   const Blob acl = item.acl.empty() ? Blob() : Blob(item.acl);
   revert_row(state, item.key, {.acl = acl, .kind = item.kind, .ttl_ms = item.ttl_ms}, writer);
+  // ZooKeeper distinguishes null data from empty data, and a put cannot store null.
   if (item.null_value) {
     writer.write_znode(item.key, Blob(), LeaseId(0));
   } else {
@@ -59,6 +67,7 @@ void revert_znode(const State& state, const RevertedKey& item, BatchWriter& writ
 
 void revert_key(const State& state, const RevertedKey& item, BatchWriter& writer) {
   if (item.deletes) {
+    // A znode with children outlives its key as an implied znode, whose access list may need restoring.
     const bool sets_acl = item.sets_acl && state.level() >= kFeatureOfParentUndo && is_znode(item.key);
     if (sets_acl && state.znodes().exists(item.key)) {
       revert_row(state, item.key, {.acl = item.acl.empty() ? Blob() : Blob(item.acl)}, writer);
@@ -69,6 +78,7 @@ void revert_key(const State& state, const RevertedKey& item, BatchWriter& writer
   } else {
     writer.put({.key = item.key, .value = item.value});
   }
+  // The companion key holds the flags and the lock index of a Consul entry.
   if (item.companion.empty()) return;
   if (item.companion_value.empty()) {
     writer.delete_range({.begin = item.companion, .single = true}, nullptr);
@@ -77,7 +87,8 @@ void revert_key(const State& state, const RevertedKey& item, BatchWriter& writer
   }
 }
 
-// Counts only keys and values. New directories count from the next command on.
+// Estimates by how many bytes the item changes present_memory(). Counts only the key and its value, so new directories
+// count from the next command on.
 int64_t growth_of(const State& state, const RevertedKey& item) {
   const int64_t key_bytes = kKeyBytes + kBlobBytes + std::ssize(item.key);
   const int64_t value_bytes = item.null_value ? 0 : kBlobBytes + std::ssize(item.value);
@@ -105,13 +116,15 @@ bool passes_nospace(const State& state, const Revert& revert) {
          present_memory(state) + growth <= std::max(state.settings.memory_quota_bytes, revert.memory_ceiling);
 }
 
+// Checks all keys and the quotas before the first write, because a failed command must change nothing (core C2).
 OrFailure<RevertResult> apply_revert(const State& state, const Revert& revert, BatchWriter& writer) {
   RevertResult result;
   std::vector<const RevertedKey*> accepted;
   PrefixQuotas::Plan quotas(state.prefix_quotas);
   for (uint32_t i = 0; i < revert.keys.size(); ++i) {
     const RevertedKey& item = revert.keys[i];
-    if (!is_well_formed(item) || (i > 0 && revert.keys[i - 1].key >= item.key)) {
+    const bool is_ascending = i == 0 || revert.keys[i - 1].key < item.key;  // also excludes duplicates
+    if (!is_well_formed(item) || !is_ascending) {
       return std::unexpected(Failure{.reason = Reason::BadArguments, .operation = i});
     }
     if (!is_as_expected(state, item)) {
@@ -122,7 +135,8 @@ OrFailure<RevertResult> apply_revert(const State& state, const Revert& revert, B
     if (!state.prefix_quotas.empty()) quotas.revert(item);
   }
   if (const Failure full = quotas.refusal(QuotaRoom::Repair)) return std::unexpected(full);
-  // Deletions come last, so that an implied parent does not vanish with its access list and counter in between.
+  // Deletions come last. Otherwise an implied parent could lose its last child, and with it its access list and
+  // counter, before another child is restored.
   std::ranges::sort(accepted, {}, [](const RevertedKey* item) { return std::pair(item->deletes, item->key); });
   for (const RevertedKey* item : accepted) revert_key(state, *item, writer);
   return result;

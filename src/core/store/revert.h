@@ -1,4 +1,8 @@
 // apply_revert(): executes the command Revert (core U1). Internal to this module.
+//
+// A Revert is one page of `witan undo`: keys with the earlier contents that services/undo/planner.h has read from the
+// history or a backup. Each key is a compare-and-swap of its own. A key that has changed since the plan is skipped, and
+// all other keys are written in one revision.
 #pragma once
 
 #include <cstdint>
@@ -12,8 +16,8 @@ namespace witan::store {
 // out, too, because their memory depends on the build, and apply must be equal on all members (core C3).
 int64_t present_memory(const State& state);
 
-// True if the command runs despite a NOSPACE alarm: it only deletes, or from level 11 on, the data does not grow or
-// still fits afterwards.
+// True if a NOSPACE alarm does not block the command. Below feature level 11, the command may only delete. From that
+// level on, the data must not grow, or must fit afterwards into the memory quota or Revert::memory_ceiling.
 bool passes_nospace(const State& state, const Revert& revert);
 
 // Requires that the rights of the caller were checked. Failures, which change nothing: BadArguments, PrefixIsFull.
