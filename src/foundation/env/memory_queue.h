@@ -1,4 +1,8 @@
 // MemoryQueue: work that waits in fair turns until its memory is reserved (core P5).
+//
+// The order is that of fair queueing: each piece of work gets a ticket with a virtual finish time from MemoryTurns, and
+// the lowest finish time is next. Each loop has its own queue, and *announces* its first finish time and its waiting
+// bytes to the queues of the other loops.
 #pragma once
 
 #include <cstddef>
