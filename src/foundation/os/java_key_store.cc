@@ -1,3 +1,13 @@
+// The format of a JKS file. Numbers are big-endian. text16 and bytes32 are bytes after their length, a u16 or u32.
+//
+//   file:          u32 0xfeedfeed | u32 version (1 or 2) | u32 count | entry * count | checksum (20 bytes)
+//   entry:         u32 kind | text16 alias | u64 date | content
+//     kind 1:      bytes32 encrypted private key | u32 count | certificate * count, the key's own first
+//     kind 2:      certificate
+//   certificate:   text16 type (only in version 2) | bytes32 DER
+//   checksum:      SHA-1(password | "Mighty Aphrodite" | all bytes before the checksum)
+//
+// The phrase is a constant of the format. Only private keys are encrypted, so certificates need no password.
 #include "foundation/os/java_key_store.h"
 
 #include <openssl/err.h>
@@ -14,7 +24,7 @@ namespace witan::os {
 
 namespace {
 
-constexpr size_t kJksDigestBytes = 20;
+constexpr size_t kJksDigestBytes = 20;  // SHA-1
 constexpr uint32_t kJksKeyEntry = 1;
 constexpr uint32_t kJksCertificateEntry = 2;
 
@@ -23,7 +33,7 @@ std::string jks_digest(const std::string& bytes) {
   return {digest.begin(), digest.end()};
 }
 
-// UTF-16, with the high byte first.
+// Converts a password from UTF-8 to big-endian UTF-16, the form that all digests of JKS use.
 std::string jks_password(const std::string& password) {
   int size = 0;
   unsigned char* const bytes = OPENSSL_utf82uni(password.c_str(), -1, nullptr, &size);
@@ -32,27 +42,33 @@ std::string jks_password(const std::string& password) {
   return out;
 }
 
-// The protected bytes are a salt, the key xor a chain of digests, and a digest of the key. Returns an empty text for
-// another password.
-std::string open_jks_key(std::string_view entry, const std::string& password) {
+// Decrypts a private key. Returns an empty string if the password is wrong or the entry is damaged. `entry` is an
+// EncryptedPrivateKeyInfo of PKCS#8, which OpenSSL parses as X509_SIG. Its data uses a stream cipher of JKS:
+//
+//   salt (20 bytes) | key XOR keystream | SHA-1(password | key)
+//
+// Each block of the keystream is SHA-1(password | previous block), and the salt precedes the first block.
+std::string decrypt_jks_key(std::string_view entry, const std::string& password) {
   const auto* der = reinterpret_cast<const unsigned char*>(entry.data());
   const OpenSslPointer<X509_SIG, X509_SIG_free> envelope(d2i_X509_SIG(nullptr, &der, static_cast<long>(entry.size())));
-  ERR_clear_error();
+  ERR_clear_error();  // a later call of OpenSSL on this thread must not find the error of this parse
   if (envelope == nullptr) return {};
   const ASN1_OCTET_STRING* content = nullptr;
   X509_SIG_get0(envelope.get(), nullptr, &content);
   const std::string_view bytes(reinterpret_cast<const char*>(ASN1_STRING_get0_data(content)),
                                ASN1_STRING_length(content));
   if (bytes.size() < 2 * kJksDigestBytes) return {};
-  std::string mask(bytes.substr(0, kJksDigestBytes));
+  std::string keystream(bytes.substr(0, kJksDigestBytes));
   std::string key(bytes.substr(kJksDigestBytes, bytes.size() - 2 * kJksDigestBytes));
   for (size_t i = 0; i < key.size(); ++i) {
-    if (i % kJksDigestBytes == 0) mask = jks_digest(mask.insert(0, password));
-    key[i] = static_cast<char>(key[i] ^ mask[i % kJksDigestBytes]);
+    if (i % kJksDigestBytes == 0) keystream = jks_digest(keystream.insert(0, password));
+    key[i] = static_cast<char>(key[i] ^ keystream[i % kJksDigestBytes]);
   }
   return bytes.ends_with(jks_digest(password + key)) ? key : "";
 }
 
+// After a read beyond the end, ByteReader returns no bytes, so numbers are 0. The kind 0 and an empty certificate are
+// errors, so a false count cannot keep a loop running.
 class JksReader {
  public:
   JksReader(std::string_view bytes, const std::string& password)
@@ -103,8 +119,9 @@ class JksReader {
     for (uint32_t left = number(4); left > 0; --left) chain.push_back(TRY(read_certificate()));
     if (chain.empty()) return damaged();
     store_.trusted.push_back(chain.front());
+    // Each key may have its own password, so a key that cannot be decrypted is no error.
     if (!store_.key.empty()) return {};
-    store_.key = open_jks_key(protected_key, password_);
+    store_.key = decrypt_jks_key(protected_key, password_);
     if (!store_.key.empty()) store_.chain = std::move(chain);
     return {};
   }

@@ -69,6 +69,7 @@ void LineFile::write_waiting() {
   lock.unlock();
   if (lost > 0) text += gap_(lost) + '\n';
   if (text.empty()) return;
+  // The failed write may have left an incomplete line.
   if (failing_) text.insert(0, "\n");
   Result<> written = reopen_if_moved();
   for (std::string_view rest = text; written && !rest.empty();) {

@@ -44,6 +44,7 @@ std::string domain_in(const DomainName& name) {
   std::string text = absl::AsciiStrToLower(name.text);
   if (name.type == GEN_EMAIL) text = text.contains('@') ? text.substr(text.rfind('@') + 1) : "";
   if (name.type == GEN_URI) {
+    // Extracts the host of "scheme://user@host:port/path".
     const size_t colon = text.find(':');
     if (colon == std::string::npos || colon != text.find("://")) return {};
     text = text.substr(0, text.find_first_of("/?#", colon + 3)).substr(colon + 3);

@@ -1,4 +1,5 @@
-// The name constraints of an authority. Private to os.
+// Checks the X.509 extension Name Constraints, which limits the names for which a CA may issue certificates (RFC 5280,
+// 4.2.1.10). Private to os.
 #pragma once
 
 struct x509_st;
