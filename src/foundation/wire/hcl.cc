@@ -28,6 +28,8 @@ bool is_hcl_word_character(char c) {
   return absl::ascii_isalnum(c) || !absl::ascii_isascii(c) || std::string_view("_-+.").contains(c);
 }
 
+bool can_start_hcl_key(char c) { return absl::ascii_isalpha(c) || !absl::ascii_isascii(c) || c == '_'; }
+
 // Converts a decimal, octal, hexadecimal or floating-point number to JSON.
 std::optional<std::string> json_of_hcl_number(std::string_view word) {
   const std::string_view sign = word.starts_with('-') ? "-" : "";
@@ -44,6 +46,7 @@ std::optional<std::string> json_of_hcl_number(std::string_view word) {
 }
 
 // Appends the character of the escape at the start of `text`, and returns the length of the escape; 0 if it is invalid.
+// The forms are \n and its like (2 bytes), \xFF and \377 (4), \uFFFF (6), and \U0010FFFF (10).
 size_t append_hcl_escape(std::string& out, std::string_view text) {
   const char kind = text.size() > 1 ? text[1] : '\0';
   size_t length = std::string_view("abfnrtv\\\"").contains(kind) ? 2 : 0;
@@ -51,6 +54,7 @@ size_t append_hcl_escape(std::string& out, std::string_view text) {
   if (kind == 'u' || kind == 'U') length = kind == 'u' ? 6 : 10;
   if (length == 0 || length > text.size()) return 0;
   const std::string escape(text.substr(0, length));
+  // CUnescape() would also accept fewer digits, as C does.
   if (length == 4 && !whole_text_as<uint8_t>(escape.substr(kind == 'x' ? 2 : 1), kind == 'x' ? 16 : 8)) return 0;
   std::string decoded;
   if (!absl::CUnescape(escape, &decoded)) return 0;
@@ -68,7 +72,7 @@ size_t interpolation_length(std::string_view text) {
   return 0;
 }
 
-// Removes `indent` from all lines, unless a line lacks it.
+// Removes `indent` from all lines, or from none if any line lacks the indent. Each line must end with '\n'.
 std::string without_indent(std::string_view lines, std::string_view indent) {
   std::string out;
   for (std::string_view rest = lines; !rest.empty();) {
@@ -82,6 +86,17 @@ std::string without_indent(std::string_view lines, std::string_view indent) {
 
 // ---- Structure
 
+// A recursive descent parser without a separate lexer. Blanks and comments may precede each token.
+//
+//   root   = { entry [","] }
+//   entry  = key "=" value | key { key } object         the further keys are the labels of a block
+//   key    = word | string
+//   value  = scalar | object | list
+//   object = "{" { entry [","] } "}"
+//   list   = "[" [ value { "," value } [","] ] "]"
+//   scalar = string | heredoc | number | "true" | "false"
+//
+// In JSON, the root is one value, and ":" replaces "=". The caller has validated JSON, so its scalars are only copied.
 class HclParser {
  public:
   HclParser(std::string_view text, Syntax syntax) : rest_(text), is_json_(syntax == Syntax::Json) {}
@@ -120,15 +135,19 @@ class HclParser {
     take(rest_.size() - skip_hcl_comments(rest_).size());
     return rest_.empty() ? kEnd : static_cast<unsigned char>(rest_[0]);
   }
+  // Consumes the next token if it is `token`.
   bool skip(char token) { return peek() == token && !take(1).empty(); }
+  // Returns the name or number at the present position without consuming it.
   std::string_view word() const { return {rest_.begin(), std::ranges::find_if_not(rest_, is_hcl_word_character)}; }
 
+  // Consumes a string of JSON, and returns the string as written, with its quotes.
   std::string_view json_quoted() {
     size_t end = 1;
     while (end < rest_.size() && rest_[end] != '"') end += rest_[end] == '\\' ? 2 : 1;
     return take(end + 1);
   }
 
+  // Consumes a string of HCL, and returns its decoded content.
   Parsed<std::string> hcl_quoted() {
     std::string out;
     for (take(1); !rest_.starts_with('"');) {
@@ -147,6 +166,11 @@ class HclParser {
     return out;
   }
 
+  // Consumes a string of several lines, and returns the lines between the markers:
+  //   <<EOF
+  //   text
+  //   EOF
+  // With `<<-EOF`, the indent of the closing marker is removed from the lines.
   Parsed<std::string> heredoc() {
     const bool is_indented = rest_.starts_with("<<-");
     take(is_indented ? 3 : 2);
@@ -164,6 +188,7 @@ class HclParser {
     return error_in(line_, fmt::format("the heredoc has no line {:.30}", marker));
   }
 
+  // Returns the scalar as JSON text.
   Parsed<std::string> scalar() {
     if (is_json_) return std::string(peek() == '"' ? json_quoted() : take(word().size()));
     if (peek() == '"') return json_string(TRY(hcl_quoted()));
@@ -183,9 +208,7 @@ class HclParser {
     }
     if (peek() == '"') return hcl_quoted();
     const std::string_view text = word();
-    if (text.empty() || absl::ascii_isdigit(text[0]) || absl::ascii_ispunct(text[0]) != (text[0] == '_')) {
-      return expected("a key");
-    }
+    if (text.empty() || !can_start_hcl_key(text[0])) return expected("a key");
     return std::string(take(text.size()));
   }
 
@@ -195,12 +218,14 @@ class HclParser {
     return {};
   }
 
-  // `key = value`, `key { ... }`, or `key label ... { ... }`.
+  // Parses `key = value`, `key { ... }`, or `key label ... { ... }`. A label is parsed as a nested entry that allows no
+  // "=", so `a "b" {}` gives the same tree as `a { b {} }`.
   Parsed<Value> entry(size_t depth, bool is_label = false) {
     const size_t line = line_;
     std::string name = TRY(key());
     Value out{.kind = Value::Kind::Object};
-    if ((!is_label && skip(is_json_ ? ':' : '=')) || peek() == '{') {
+    const bool is_assignment = !is_label && skip(is_json_ ? ':' : '=');
+    if (is_assignment || peek() == '{') {
       out = TRY(value(depth));
     } else if (peek() == '"' || (!word().empty() && !absl::ascii_isdigit(rest_[0]))) {
       TRY(count_value(depth));
@@ -230,7 +255,9 @@ class HclParser {
     while (!skip(closing)) {
       if (rest_.empty()) return error_in(out.line, fmt::format("the {:c} has no {}", first, closing));
       out.children.push_back(TRY(first == '{' ? entry(depth + 1) : value(depth + 1)));
-      if (!skip(',') && first == '[' && peek() != ']' && peek() != kEnd) return expected(", or ]");
+      // Only a list needs commas. The next iteration reports the end of the text.
+      const bool has_comma = skip(',');
+      if (!has_comma && first == '[' && peek() != ']' && peek() != kEnd) return expected(", or ]");
     }
     return out;
   }
