@@ -14,10 +14,11 @@ namespace witan::mesh {
 
 inline constexpr std::string_view kSignerKey = "/witan/mesh/signer";
 
-// The secrets from which the key for the encryption is derived.
+// The private key is stored in a replicated key, so it is encrypted (*sealed*). The encryption key is derived from a
+// secret of the cluster, and from the operator's secret (--ca-key-file) if there is one.
 struct Secrets {
   std::string_view of_cluster;               // auth::Settings::sealing_secret; not empty
-  std::span<const std::string> of_operator;  // the first encrypts; may be empty
+  std::span<const std::string> of_operator;  // the first encrypts, and each can decrypt; may be empty
 };
 
 struct Signer {
@@ -45,7 +46,7 @@ struct Leaf {
   std::string issuer;  // the value of issuer_id()
 };
 
-// Changes when leaves should be replaced before their time.
+// Changes with the signing certificate or the lifetime of leaves, so that leaves are then replaced before they expire.
 std::string issuer_id(const Roots& roots, const Signer& signer);
 
 struct LeafOrder {
