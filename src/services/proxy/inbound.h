@@ -1,5 +1,5 @@
-// Inbound: takes the connections of other services, judges them by the intentions, and passes them to the local
-// service.
+// Inbound: the receiving side of a sidecar proxy. It accepts mutual TLS connections from other services, checks them
+// against the *intentions* (Consul's rules for which service may call which), and forwards them to the local service.
 #pragma once
 
 #include <cstdint>
@@ -27,6 +27,7 @@ class Inbound {
   void set_plan(const Plan& plan);
 
  private:
+  // One admitted connection. `source` is the calling service.
   struct Visit {
     std::string source;
     std::unique_ptr<Tunnel> tunnel;

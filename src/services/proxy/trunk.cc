@@ -1,3 +1,8 @@
+// A frame, with little-endian numbers:
+//   u32 stream id | u8 kind (Trunk::Frame) | u24 count | `count` bytes, only in a Data frame
+//
+// Flow control uses credit, as in HTTP/2. A stream may send kWindow bytes, and each Credit frame allows `count` more.
+// So a slow reader stops only its own stream. Streams with data take turns, one frame at a time.
 #include "services/proxy/trunk.h"
 
 #include <algorithm>
@@ -123,6 +128,7 @@ class Trunk::Stream final : public env::Connection {
     trunk_->schedule_flush();
   }
 
+  // Returns credit only after a quarter of the window, so that Credit frames are rare.
   void grant_credit() {
     if (trunk_ != nullptr && !paused_ && received_ >= kWindow / 4) {
       trunk_->send(Frame::Credit, id_, std::exchange(received_, 0));
