@@ -32,7 +32,7 @@ std::string hex(uint64_t id) { return fmt::format("{:x}", id); }
 bool disk_hangs(const MemberStatus& member) { return std::ranges::count(member.errors, kDiskHangs) > 0; }
 
 // The voters that answer and store their entries.
-MemberGroup present_voters(const ClusterStatus& cluster) {
+MemberGroup storing_voters(const ClusterStatus& cluster) {
   MemberGroup group = answering_members(cluster);
   std::erase_if(group, [&](const MemberStatus* one) { return !one->votes() || cluster.is_stalled(*one); });
   return group;
@@ -40,17 +40,19 @@ MemberGroup present_voters(const ClusterStatus& cluster) {
 
 // The number of voters that must return before there is a quorum; 0 or less if none.
 int missing_voters(const ClusterStatus& cluster) {
-  return cluster.quorum() - static_cast<int>(present_voters(cluster).size());
+  return cluster.quorum() - static_cast<int>(storing_voters(cluster).size());
 }
 
-// The member with the newest state among the members whose `part` is not empty; null if there is none.
+// Chooses the source for replicated data, such as zones, of which a lagging member has an old version. Returns the
+// member with the highest applied index among those that report the field `part`; null if there is none.
 const MemberStatus* newest_with(const ClusterStatus& cluster, auto part) {
   MemberGroup group = answering_members(cluster);
   std::erase_if(group, [part](const MemberStatus* one) { return (one->*part).empty(); });
   return group.empty() ? nullptr : std::ranges::max(group, {}, &MemberStatus::applied);
 }
 
-// Reads may still work then, because they need no disk.
+// True if a voter is stalled and the remaining voters are no quorum. The test read does not reveal this state, because
+// a read needs no disk.
 bool stalls_stop_writes(const ClusterStatus& cluster) {
   const auto stalled =
       std::ranges::count_if(cluster.members, [&](const auto& one) { return one.votes() && cluster.is_stalled(one); });
@@ -65,12 +67,14 @@ bool has_error(const ClusterStatus& cluster, std::string_view kind) {
 
 // Converts "memberID:123 alarm:NOSPACE" to "alarm NOSPACE of n1"; other errors are unchanged.
 std::string error_text(const ClusterStatus& cluster, const std::string& error) {
-  const size_t space = error.find(" alarm:");
-  if (!error.starts_with("memberID:") || space == std::string::npos) return error;
-  const std::string id = error.substr(9, space - 9);
+  constexpr std::string_view kIdLabel = "memberID:";
+  constexpr std::string_view kAlarmLabel = " alarm:";
+  const size_t space = error.find(kAlarmLabel);
+  if (!error.starts_with(kIdLabel) || space == std::string::npos) return error;
+  const std::string id = error.substr(kIdLabel.size(), space - kIdLabel.size());
   const auto member =
       std::ranges::find_if(cluster.members, [&](const auto& m) { return fmt::format("{}", m.id.value) == id; });
-  return fmt::format("alarm {} of {}", error.substr(space + 7),
+  return fmt::format("alarm {} of {}", error.substr(space + kAlarmLabel.size()),
                      member == cluster.members.end() ? "member " + id : name_of(*member));
 }
 
@@ -95,7 +99,7 @@ std::string member_json(const ClusterStatus& cluster, const MemberStatus& member
 }
 
 void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>& out) {
-  std::set<std::string> errors;
+  std::set<std::string> errors;  // a set, because all members report the same alarms
   for (const MemberStatus& member : cluster.members) {
     const std::string name = name_of(member);
     if (member.other_cluster) {
@@ -109,6 +113,7 @@ void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>&
       out.push_back(fmt::format("{} does not answer: {}", name, member.error));
       continue;
     }
+    // Reports only the first symptom that applies. It is no fault that a learner rejects a linearizable read.
     if (disk_hangs(member)) {
       out.push_back(fmt::format("the disk of {} hangs, so the member does not count towards the quorum", name));
     } else if (cluster.is_stalled(member) && member.leader != kNoMember) {
@@ -124,6 +129,7 @@ void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>&
     }
     if (member.certificate_left_s.value_or(0) < 0) out.push_back(fmt::format("a certificate of {} has expired", name));
     for (const std::string& error : member.errors) {
+      // These two errors have their own sentences above.
       if (error != "etcdserver: no leader" && error != kDiskHangs) errors.insert(error_text(cluster, error));
     }
   }
@@ -250,6 +256,7 @@ std::optional<int64_t> ClusterStatus::clock_ms(const MemberStatus& member) const
   for (const MemberStatus& other : members) {
     if (other.answers() && other.clock_ms) clocks.push_back(*other.clock_ms);
   }
+  // The clocks are offsets from this machine's clock, so 0 adds this machine as the tie-breaker.
   if (clocks.size() % 2 == 0) clocks.push_back(0);
   std::ranges::sort(clocks);
   return *member.clock_ms - clocks[clocks.size() / 2];
@@ -258,8 +265,9 @@ std::optional<int64_t> ClusterStatus::clock_ms(const MemberStatus& member) const
 int ClusterStatus::voters() const { return static_cast<int>(std::ranges::count_if(members, &MemberStatus::votes)); }
 
 bool ClusterStatus::is_stalled(const MemberStatus& member) const {
-  const MemberStatus* const judge = leader();
-  const bool is_awaited = judge != nullptr && std::ranges::count(judge->stalled_followers, member.id) > 0;
+  const MemberStatus* const current_leader = leader();
+  const bool is_awaited =
+      current_leader != nullptr && std::ranges::count(current_leader->stalled_followers, member.id) > 0;
   return member.answers() && (disk_hangs(member) || is_awaited);
 }
 
@@ -287,12 +295,14 @@ std::string ClusterStatus::zone_of(const MemberStatus& member) const {
 
 bool ClusterStatus::serves_reads() const { return std::ranges::any_of(members, &MemberStatus::serves); }
 
-// The leader may be the next voter that fails, so only voters that reach each other count.
+// The leader may be the next voter that fails, and the election then needs links between the others. So the result is
+// the size of the largest group of voters that all reach each other, minus the quorum.
 int ClusterStatus::failures_survived() const {
   if (missing_voters(*this) > 0) return -missing_voters(*this);
-  MemberGroup present = present_voters(*this);
+  MemberGroup present = storing_voters(*this);
   if (!serves_reads()) return largest_linked_part(present) - quorum();
-  // There is a quorum now, and a voter that serves no reads is cut off from that quorum.
+  // A successful read proves that a quorum exists, so the result is at least 0. A voter that serves no reads is cut off
+  // from that quorum.
   std::erase_if(present, [](const MemberStatus* one) { return !one->serves(); });
   return std::max(largest_linked_part(present) - quorum(), 0);
 }
@@ -313,11 +323,14 @@ std::vector<std::string> warnings_of(const ClusterStatus& cluster) {
       out.push_back(fmt::format("the disk of {} is slow: {:.0f} % of its last syncs took more than 50 ms",
                                 name_of(member), 100 * member.slow_syncs));
     }
-    if (member.disk_free && (*member.disk_free - kLeastFreeBytes) / 2 < member.in_use) {
+    const bool lacks_room_for_two_snapshots =
+        member.disk_free && (*member.disk_free - kLeastFreeBytes) / 2 < member.in_use;
+    if (lacks_room_for_two_snapshots) {
       out.push_back(fmt::format("the disk of {} has only {} MiB free, and a member ends when its disk is full",
                                 name_of(member), *member.disk_free >> 20));
     }
     const int64_t left_s = member.certificate_left_s.value_or(INT64_MAX);
+    // An expired certificate is reported as a problem instead.
     if (left_s < 0 || left_s >= kCertificateNotice_s) continue;
     out.push_back(fmt::format(
         "a certificate of {} expires in {}", name_of(member),
@@ -370,7 +383,8 @@ std::string obstacle_to_stop(const ClusterStatus& cluster, const MemberStatus& m
                                           cluster.voters(), working.size());
     return failing.empty() ? count : fmt::format("{}; not working: {}", count, fmt::join(failing, ", "));
   }
-  // The stored entry proves the links of the present leader. An election needs the links between the others.
+  // If the leader keeps running, its links are proven, because the working voters have received the entry `stored`.
+  // Otherwise an election follows, which needs links between the remaining voters.
   const bool leader_stays = std::ranges::count(working, cluster.leader()) > 0;
   if (leader_stays || largest_linked_part(working) >= cluster.quorum()) return {};
   return fmt::format("the other voters may be unable to elect a leader: {}", fmt::join(broken_links(working), "; "));

@@ -1,4 +1,11 @@
 // ClusterStatus: the state of a cluster, and the verdict on it that `witan status` and the console share. No I/O.
+//
+// The caller asks each member for its state, and fills one MemberStatus for each. The functions here derive:
+//   faults       observed failures, such as an unreachable member or an alarm
+//   blind spots  parts that could not be observed; faults and blind spots together are the *problems*
+//   warnings     risks in a cluster that works
+//   advice       the next steps for the operator
+// The Condition sums up the problems.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +20,7 @@
 
 namespace witan::health {
 
-// Among the errors of a member whose log accepts no writes.
+// A member reports this text in MemberStatus::errors while its log accepts no writes.
 inline constexpr std::string_view kDiskHangs = "the disk of the log hangs";
 // A part of an error of a member that accepts no writes of clients yet.
 inline constexpr std::string_view kWritesHeld = "writes are held after a restore";
@@ -34,7 +41,7 @@ struct PrefixUsage {
   int64_t limit = 0;
 };
 
-// State reported by one member. The members after `error` are only valid if `error` is empty.
+// State reported by one member. The fields after `error` are only valid if `error` is empty.
 struct MemberStatus {
   MemberId id = kNoMember;  // kNoMember: unknown, because the endpoint did not answer
   std::string name;         // empty: the member has not started yet
@@ -53,7 +60,7 @@ struct MemberStatus {
   int64_t quota = 0;                // bytes; 0: no quota
   std::optional<int64_t> clock_ms;  // difference between its clock and this machine's; positive: ahead
   std::vector<std::string> errors;  // errors reported by the member, unchanged
-  std::string refusal;              // error of a read that a majority must confirm; empty after success
+  std::string refusal;              // the error of a linearizable read; empty after success
   // From /metrics; empty or 0 for etcd, and for releases that do not report them.
   std::string witan_version = {};
   std::string commit = {};
@@ -65,10 +72,10 @@ struct MemberStatus {
   double slow_syncs = 0;                   // the share of the last writes of its log that were slow
   bool listed = true;                      // false: an endpoint that is not in the list of members, or there is no list
   bool access_trial = false;               // access control is on trial
-  std::string unprotected_peer_port = {};  // its number; empty: there is no such risk
-  bool spare = false;
-  std::optional<uint64_t> durable = {};   // the last index on its disk
-  std::optional<int64_t> disk_free = {};  // bytes
+  std::string unprotected_peer_port = {};  // the port, if any process can act as a member there; else empty
+  bool spare = false;                      // a learner that stands by to replace a failed voter
+  std::optional<uint64_t> durable = {};    // the last index on its disk
+  std::optional<int64_t> disk_free = {};   // bytes
   std::optional<int64_t> backup_age_s = {};
   std::vector<MemberId> stalled_followers = {};  // they acknowledge none of the entries of this leader
   std::optional<bool> backup_known = {};
@@ -94,9 +101,9 @@ struct ClusterStatus {
   std::optional<int64_t> clock_ms(const MemberStatus& member) const;
   // 0 if the members are not known.
   int voters() const;
-  // True if writes wait for the member in vain, although it may answer.
+  // True if the member answers but stores no entries: its disk hangs, or the leader gets no acknowledgements from it.
   bool is_stalled(const MemberStatus& member) const;
-  // Nullopt if no backup is known.
+  // The age of the newest backup that any member knows; nullopt if there is none.
   std::optional<int64_t> backup_age_s() const;
   // False if the cluster has had no backup since its founding or restore. Nullopt: the members do not report it.
   std::optional<bool> backup_known() const;
@@ -105,8 +112,8 @@ struct ClusterStatus {
   int quorum() const { return voters() / 2 + 1; }
   // True if a quorum has confirmed the read of a member.
   bool serves_reads() const;
-  // The voters that may still fail, whichever they are, before the quorum is lost; negative if it is lost. Requires
-  // voters() > 0.
+  // The number of further voters that may fail, in the worst case, without a loss of the quorum; negative if the quorum
+  // is lost. Requires voters() > 0.
   int failures_survived() const;
 };
 
@@ -126,8 +133,8 @@ std::vector<std::string> warnings_of(const ClusterStatus& cluster);
 // The next steps for an operator after a lost quorum or an alarm.
 std::vector<std::string> advice_for(const ClusterStatus& cluster);
 
-// Returns the reason why `member` must keep running; empty if a quorum of other voters serves reads, has the entry
-// `stored` on its disks, and has a leader or can elect one.
+// Returns the reason why it is unsafe to stop `member`. Returns an empty string if a quorum of other voters serves
+// reads, has the log up to the index `stored` on disk, and has a leader or can elect one.
 std::string obstacle_to_stop(const ClusterStatus& cluster, const MemberStatus& member, uint64_t stored);
 
 // State of a cluster. The values are the exit codes of `witan status`; code 2 means wrong usage.
