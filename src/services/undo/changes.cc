@@ -72,6 +72,8 @@ Result<Location> locate(const store::Past& past, const Moment& moment, WallTime 
   return Location{*found, past.time_of(*found).ms, past.revision(), past.backups().history, past.memory()};
 }
 
+// The history is ordered by revision, so the changes of other prefixes must be examined, too. They count towards the
+// bound on the work, and a page can therefore be empty without being the last. The cursor can point into a revision.
 Result<ChangesPage> list_changes(const store::Past& past, const ChangesRequest& request) {
   TRY(check_in_history(past, request.after));
   TRY(check_in_history(past, request.last));

@@ -25,7 +25,8 @@ std::vector<ParentNote> settle_parents(const store::Past& past, const UndoReques
     const auto note = [&](ParentNote::Kind kind) {
       if (notes.size() < kMostParentNotes) notes.push_back({std::string(path), kind});
     };
-    // The deletions of this undo may have removed an outer parent. That parent returns as it was in the preview.
+    // An ancestor outside of the prefix can vanish when this undo deletes its last child. If that ancestor had an
+    // access list in the preview, it gets that list again, and not the list of the target revision.
     const bool is_outside = !path.starts_with(request.prefix);
     std::string shown = is_outside ? past.traits(path, std::max(request.seen, past.oldest())).acl : "";
     if (!shown.empty()) parent.acl = std::move(shown);

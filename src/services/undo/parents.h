@@ -1,4 +1,5 @@
-// Decides what the ancestors of a returning znode get back (core U1). No I/O.
+// Decides which access lists and sequence counters an undo restores for the ancestors of a znode (core U1). An ancestor
+// without a key of its own loses both when its last child is deleted (core T2). No I/O.
 #pragma once
 
 #include <cstddef>

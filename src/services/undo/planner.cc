@@ -39,7 +39,8 @@ store::RevertedKey item_of(const PlannedWrite& write) {
   return item;
 }
 
-// `shown` is the state in the preview. A deletion would take the lock index of an entry back to 0.
+// Returns the reason why an undo must leave the key unchanged (core U2), if there is one. A Consul entry that was ever
+// locked is not deleted, because its lock index would start at 0 again.
 std::optional<Effect> obstacle_between(const std::optional<KeyState>& wanted, const std::optional<KeyState>& shown) {
   if (wanted && wanted->obstacle) return wanted->obstacle;
   if (!shown) return std::nullopt;
@@ -54,16 +55,17 @@ Result<> check_request(const store::Past& past, const UndoRequest& request) {
                                            "members and start them without --max-feature-level",
                                            store::kFeatureOfRecovery, past.level()));
   }
-  // The backup has the values, so the undo goes on after a compaction. Only a newer deletion can be forgotten then.
+  // An undo from a backup continues after a compaction of the preview's revision, because the backup has the values.
+  // The only loss is that a deletion after the preview may go unnoticed.
   TRY(check_in_history(past, request.backup ? std::max(request.seen, past.oldest()) : request.seen));
-  // A page of a backup can set the access list of any parent.
+  // Only root may undo from a backup, because the client supplies the page, which can set the ACL of any parent.
   if (request.backup) return past.may_do_everything() ? Result<>() : denied();
   TRY(check_in_history(past, request.to));
   if (request.to > request.seen) return fail(Code::Invalid, "the target is newer than the preview");
   return {};
 }
 
-// The writes of an undo must not push out the history that its later pages need.
+// Rejects a page whose writes could trigger a compaction of the target revision, which the later pages still read.
 Result<> check_room(const store::Past& past, const UndoRequest& request, const Plan& plan) {
   constexpr size_t kMargin = 3;  // the index and the history of a small key need more memory than its command
   const bool is_last = !plan.page.next && request.selection == Selection::All;
@@ -77,8 +79,11 @@ Result<> check_room(const store::Past& past, const UndoRequest& request, const P
   return short_of_memory();
 }
 
-// The client states the size before the undo, because members keep nothing between pages. Only root is trusted. Other
-// callers get at most a twentieth above the quota, which covers the writes that were under way when the alarm came.
+// Returns store::Revert::memory_ceiling, or 0 if the memory quota alone applies. If the data exceeded the quota before
+// the undo, later pages may use the memory again that earlier pages have freed.
+//
+// The client states the size before the undo, and only root is trusted. Other callers get at most a twentieth above the
+// quota, which covers the writes that were in flight when NOSPACE was raised. INT64_MAX / 2 prevents an overflow.
 int64_t memory_ceiling_of(const store::Past& past, const UndoRequest& request) {
   const int64_t quota = std::min(past.memory_quota(), INT64_MAX / 2);
   if (past.level() < store::kFeatureOfTenants || quota <= 0 || request.memory_before <= quota) return 0;
@@ -86,7 +91,8 @@ int64_t memory_ceiling_of(const store::Past& past, const UndoRequest& request) {
   return std::min(request.memory_before, trusted) + quota / 1000;  // for the sessions that are opened meanwhile
 }
 
-// The keys and the parents of a page that begins with `range`, and the first one of the next page, ascending.
+// Returns the paths for one page at the start of `range`, and the first path of the next page, ascending. Parents are
+// included, because an *implied* znode, which has children but no key (core T2), can have an access list to restore.
 std::vector<std::string_view> keys_and_parents(const store::Past& past, const store::KeyRangeView& range) {
   std::vector<std::string_view> all;
   std::ranges::set_union(past.keys(range, kPageKeys + 1), past.parents(range, kPageKeys + 1), std::back_inserter(all));
@@ -105,6 +111,8 @@ class PagePlanner {
       : past_(past), request_(request), begin_(std::max(request.prefix, request.cursor.key)),
         memo_(request.cursor.recipe) {}
 
+  // The page ends after kPageKeys keys or before it exceeds kPageBytes. The first step may have any size, so that the
+  // undo always advances.
   Result<Plan> run() {
     const std::vector<std::string_view> keys = candidates();
     if (!may_read(keys)) return denied();
@@ -114,7 +122,8 @@ class PagePlanner {
       std::optional<Decision> decision = i < kPageKeys ? decide(keys[i]) : std::nullopt;
       if (decision && !is_selected(*decision)) decision.reset();
       if (decision) bytes += decision->write ? decision->write->state.bytes() : keys[i].size();
-      if (i == kPageKeys || (bytes > kPageBytes && !plan_.page.steps.empty())) {
+      const bool is_page_full = i == kPageKeys || (bytes > kPageBytes && !plan_.page.steps.empty());
+      if (is_page_full) {
         next = keys[i];
         break;
       }
@@ -128,7 +137,7 @@ class PagePlanner {
   struct Decision {
     Step step;
     std::optional<PlannedWrite> write{};
-    bool shrinks = false;
+    bool shrinks = false;  // the write frees space, so the client may request it early (page_order.h)
     std::vector<ParentNote> notes{};
   };
 
@@ -136,7 +145,8 @@ class PagePlanner {
     return request_.selection == Selection::All || decision.shrinks == (request_.selection == Selection::Shrinking);
   }
 
-  Revision previewed() const { return std::max(request_.seen, past_.oldest()); }
+  // Differs from `seen` only in an undo from a backup, after a compaction.
+  Revision preview_revision() const { return std::max(request_.seen, past_.oldest()); }
 
   // The keys of the page and the first key of the next page, ascending.
   std::vector<std::string_view> candidates() const {
@@ -157,7 +167,7 @@ class PagePlanner {
 
   // Judges only the range of this page, because the work grows with the access lists in the range.
   bool may_read(const std::vector<std::string_view>& keys) const {
-    if (request_.backup) return true;
+    if (request_.backup) return true;  // check_request() has demanded root
     if (!request_.keys.empty()) {
       return std::ranges::all_of(
           keys, [&](std::string_view key) { return past_.may_read({.begin = key, .single = true}, request_.to); });
@@ -173,13 +183,13 @@ class PagePlanner {
     return saved != nullptr ? std::optional(*saved) : std::nullopt;
   }
 
-  // The access list that a parent without a key had at the target, if the parent had another one in the preview. A
-  // parent that is absent now returns with its children.
+  // Returns the access list that an implied znode had at the target, if the list differs in the preview. Returns
+  // nullopt for a znode that is absent now, because the writes of its children restore its list (parents.h).
   std::optional<std::string> wanted_implied_acl(std::string_view path) const {
     if (request_.only_deleted) return std::nullopt;
     if (past_.version(path, past_.revision()) == nullptr && !past_.was_parent(path, past_.revision()))
       return std::nullopt;
-    const std::string shown = past_.traits(path, previewed()).acl;
+    const std::string shown = past_.traits(path, preview_revision()).acl;
     if (!request_.backup) {
       return past_.traits(path, request_.to).acl == shown ? std::nullopt : implied_acl_at(past_, path, request_.to);
     }
@@ -187,23 +197,26 @@ class PagePlanner {
     return saved != nullptr && saved->acl != shown ? std::optional(saved->acl) : std::nullopt;
   }
 
-  // For a path that has no key, neither at the target nor in the preview.
+  // Decides on a path that has no key, neither at the target nor in the preview, so only its access list can differ.
   std::optional<Decision> decide_implied(std::string_view path) {
     const std::optional<std::string> acl = wanted_implied_acl(path);
     if (!acl) return std::nullopt;
-    const auto only_listed = [path](Effect effect) { return Decision{{std::string(path), effect}}; };
-    if (path.starts_with(kMemberKeys)) return only_listed(Effect::Members);
+    const auto without_write = [path](Effect effect) { return Decision{{std::string(path), effect}}; };
+    if (path.starts_with(kMemberKeys)) return without_write(Effect::Members);
     const std::string present = past_.traits(path, past_.revision()).acl;
-    if (present == *acl) return only_listed(Effect::Change);
-    if (past_.last_change(path) > request_.seen || present != past_.traits(path, previewed()).acl)
-      return only_listed(Effect::Newer);
-    if (past_.level() < store::kFeatureOfParentUndo) return only_listed(Effect::UnknownAcl);
+    // The list is restored already, for example by an earlier attempt of this request.
+    if (present == *acl) return without_write(Effect::Change);
+    if (past_.last_change(path) > request_.seen || present != past_.traits(path, preview_revision()).acl)
+      return without_write(Effect::Newer);
+    if (past_.level() < store::kFeatureOfParentUndo) return without_write(Effect::UnknownAcl);
     PlannedWrite write = write_of(path, std::nullopt, past_.revision());
-    if (!past_.may_write(item_of(write))) return only_listed(Effect::Denied);
+    if (!past_.may_write(item_of(write))) return without_write(Effect::Denied);
     return Decision{{std::string(path), Effect::Change}, std::move(write)};
   }
 
-  // The life of a key that ended with the whole recipe, unless the key was created again or the request excludes it.
+  // A *recipe* is a task queue, configuration or placement. Its keys are restored only if one revision has deleted the
+  // whole recipe (recipes.h). Returns the key's last version and that revision. Returns nullopt if the key was not
+  // deleted in this way, if it was created again, or if the request does not cover the whole recipe.
   std::optional<store::KeyLife> life_until_deletion(std::string_view key, const RecipeKey& recipe) {
     const bool is_covered = request_.prefix.size() <= recipe.name.size() + 1 && request_.keys.empty();
     if (!is_covered || request_.backup || request_.only_deleted) return std::nullopt;
@@ -216,15 +229,17 @@ class PagePlanner {
     return std::ranges::count(memo_.deletions, lives.back().deleted) > 0 ? std::optional(lives.back()) : std::nullopt;
   }
 
-  // Nullopt if the key does not differ.
+  // Returns the step for a key, with a write if the key can be restored now. Returns nullopt if there is nothing to
+  // undo.
   std::optional<Decision> decide(std::string_view key) {
-    if (key.starts_with(api::kAttributes)) return std::nullopt;  // they follow their entries
+    if (key.starts_with(api::kAttributes)) return std::nullopt;  // write_of() adds these keys as companions
     const std::optional<RecipeKey> recipe = request_.are_deferred ? std::nullopt : recipe_of(past_, key);
     const std::optional<store::KeyLife> life = recipe ? life_until_deletion(key, *recipe) : std::nullopt;
     const Revision target = request_.backup ? past_.revision() : request_.to;
+    // A recipe gets its state from just before the deletion, because an older state would run finished tasks again.
     const Revision at = life ? life->deleted - 1 : target;
     std::optional<KeyState> wanted = wanted_state(key, at);
-    const std::optional<KeyState> shown = state_at(past_, key, previewed());
+    const std::optional<KeyState> shown = state_at(past_, key, preview_revision());
     if (!wanted && !shown) return decide_implied(key);
     if (have_same_content(wanted, shown) || (request_.only_deleted && shown)) return std::nullopt;
 
@@ -238,6 +253,7 @@ class PagePlanner {
     decision.shrinks =
         shown && (!wanted || wanted->value.size() + wanted->acl.size() < shown->value.size() + shown->acl.size());
     if (has_changed_since_preview(key, shown)) {
+      // A key that has the wanted content already counts as written, so that a retry gets the same answer.
       if (!have_same_content(wanted, state_at(past_, key, past_.revision()))) decision.step.effect = Effect::Newer;
       return decision;
     }
@@ -245,6 +261,8 @@ class PagePlanner {
     decision.notes = settle_parents(past_, request_, write.state);
     if (!past_.may_write(item_of(write))) return left_out(Effect::Denied);
     if (recipe && life && recipe->is_record) {
+      // Running programs act on this key as soon as it exists. So the write is deferred: the client requests such keys
+      // after all pages, in the order of their creation.
       decision.step.turn = life->last->create_revision;
       decision.step.as_of = at;
     } else {
@@ -257,6 +275,7 @@ class PagePlanner {
     return past_.last_change(key) > request_.seen || (shown && past_.traits(key, past_.revision()).acl != shown->acl);
   }
 
+  // Builds a write that is conditional on the key's present version. Without `wanted`, the write is a deletion.
   PlannedWrite write_of(std::string_view key, std::optional<KeyState> wanted, Revision at) {
     const Revision now = past_.revision();
     const store::Version* const present = past_.version(key, now);
@@ -272,6 +291,7 @@ class PagePlanner {
       write.sets_acl = acl.has_value();
       write.state.acl = acl.value_or("");
     }
+    // Consul's flags and lock index are in a second key, the companion. An empty value deletes the companion.
     const discovery::Attributes attributes{.flags = write.state.flags, .lock_index = write.state.lock_index};
     if (attributes != discovery::Attributes()) write.companion_value = discovery::encode(attributes);
     std::string companion = attributes_key(key);

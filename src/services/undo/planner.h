@@ -1,4 +1,14 @@
-// Plans an undo (core U), one bounded page of keys at a time. No I/O.
+// Plans an undo (core U), which restores the earlier content of the keys with a prefix by new writes. No I/O.
+//
+// The user first sees a preview, and then applies the undo. So the planner compares three states of each key:
+//   wanted   at the *target* revision (UndoRequest::to), or in a backup
+//   shown    at the revision of the *preview* (UndoRequest::seen)
+//   present  at the newest revision
+// A key is written if `wanted` differs from `shown` and the key has not changed since the preview. So an undo never
+// overwrites a change that the user has not seen.
+//
+// Each request plans one bounded *page* of keys, whose writes become one store::Revert. The client holds the cursor, so
+// members keep no state between pages.
 #pragma once
 
 #include <cstddef>
@@ -13,9 +23,10 @@ namespace witan::undo {
 
 inline constexpr size_t kPageKeys = 512;
 
+// The data of one store::RevertedKey, which itself has only views.
 struct PlannedWrite {
-  size_t step = 0;  // its position in the page
-  KeyState state;   // of a deletion only the key, and the access list for `sets_acl`
+  size_t step = 0;  // the index of the key in UndoPage::steps
+  KeyState state;   // the wanted state; a deletion uses only the key, and with `sets_acl` the access list
   bool deletes = false;
   Revision expected;
   int64_t expected_acl = 0;
@@ -25,7 +36,7 @@ struct PlannedWrite {
 };
 
 struct Plan {
-  UndoPage page;
+  UndoPage page;  // the answer to the client: one step for each key that differs, also if the key is not written
   std::vector<PlannedWrite> writes;
   int64_t memory_ceiling = 0;  // as in store::Revert
 
