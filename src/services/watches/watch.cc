@@ -93,6 +93,7 @@ Result<Watch::HttpHandler> read_http_handler(const wire::Json& in) {
     for (std::string& value : values.texts()) http.headers.emplace_back(name, std::move(value));
   }
   const wire::HttpUrl url = TRY(wire::parse_http_url(http.url));
+  // Encodes a request only to validate the handler.
   TRY(wire::encode_http1_call({http.method, url, http.headers, ""}));
   return http;
 }
@@ -113,6 +114,7 @@ Result<Watch> read_whole_watch(const wire::Json& in) {
   return watch;
 }
 
+// Reads twice, because a reader that fails early leaves fields unread, which the strict pass would report as unknown.
 Result<Watch> parse_watch_with(std::string_view json, Result<Watch> (*read)(const wire::Json&)) {
   // A value of a wrong type reads as absent, so the error of the type comes first.
   const wire::JsonDocument lenient(json);
