@@ -1,3 +1,6 @@
+// Simulated clients that follow the value of one key across a restore of the cluster: by an etcd watch, the client
+// library, a ZooKeeper watch, or Consul's blocking queries. They do not poll, so a client keeps a stale value unless
+// the cluster notifies the client or ends its watch.
 #include <fmt/format.h>
 #include <cstdint>
 #include <memory>

@@ -1,3 +1,5 @@
+// Simulated clients that take and release a lock across a restore of the cluster, one for each API and one for the
+// client library. token() is the fencing token while the client is sure that it holds the lock, and 0 otherwise.
 #include <fmt/format.h>
 #include <cstdint>
 #include <memory>
@@ -59,6 +61,7 @@ class PollingLocker : public Locker {
   void step() {
     sent_ = host_.now();
     if (!has_session_) return open();
+    // Renews the session after a third of its TTL.
     if (sent_ + kTtl * 2 / 3 > sure_until_) return renew();
     if (token_ == 0) return acquire();
     sent_ < release_at_ ? pause() : release(std::exchange(token_, 0));
