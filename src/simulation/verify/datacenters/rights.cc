@@ -173,6 +173,8 @@ class RightsChecker {
     findings_.add("lost", "a read was refused although its token had the right", {text_of(read)});
   }
 
+  // Checks a stale read that an agent has granted, perhaps from its cache. Some member must have had the right at some
+  // time since the agent's last refusal.
   void check_kept(const Read& read) {
     const Read* const refusal = last_refusal_before(read);
     const Instant since = refusal != nullptr ? refusal->sent : Instant();
