@@ -11,19 +11,20 @@ namespace {
 // The pause before a replica that is no holder copies again, so that a copy that always fails makes no busy loop.
 constexpr Duration kRepeatCopyAfter = seconds(1);
 // Many weights arrive in several transactions, and a plan for a part of them would make needless moves.
-constexpr Duration kCalmWeights = seconds(1);
+constexpr Duration kWeightsDebounce = seconds(1);
 constexpr Duration kLongestWeightsDelay = seconds(10);  // for weights that change all the time
 
 bool has(const Members& members, const MemberRef& member) { return std::ranges::count(members, member) > 0; }
 
-// A participant that stops before it has learned of its registration cannot delete the orders of that registration.
-const ReplicaKeys* find_orphan(const Partition& partition) {
+// Finds an order of an ended registration that has no report. The controller must delete such an order, because a
+// participant that stops before it has learned its incarnation does not know the key.
+const ReplicaKeys* find_orphaned_order(const Partition& partition) {
   const auto found = std::ranges::find_if(
       partition.replicas, [](const ReplicaKeys& each) { return !each.is_current() && each.report_modified == 0; });
   return found == partition.replicas.end() ? nullptr : &*found;
 }
 
-// A partition without a first step needs no record.
+// Whether `holders` must be written. The empty record of a new partition is not worth a step of its own.
 bool are_holders_due(const Partition& partition, const std::optional<Holders>& holders) {
   if (!holders) return false;
   if (partition.holders_damaged) return true;
@@ -31,19 +32,21 @@ bool are_holders_due(const Partition& partition, const std::optional<Holders>& h
   return holders != partition.holders || !partition.tracks_holders;
 }
 
-bool has_chore(const Board::Entry& entry) {
+bool needs_record_update(const Board::Entry& entry) {
   return entry.next_owners != entry.owners || entry.owners_damaged || entry.holders_due ||
-         find_orphan(entry) != nullptr;
+         find_orphaned_order(entry) != nullptr;
 }
 
 // Converts a directive to the record of an order. `replica` has the last order, and may be null.
-Order order_of(const Directive& directive, const Scene& scene, const ReplicaKeys* replica, const Model& model) {
+Order order_of(const Directive& directive, const PartitionView& view, const ReplicaKeys* replica, const Model& model) {
   Order order{model.name(directive.state), directive.slot, directive.reason};
-  if (directive.retire) order.retire = scene.holders->current.at(*directive.retire).id;
-  const Candidate& candidate = scene.situation.candidates[directive.candidate];
+  if (directive.retire) order.retire = view.holders->current.at(*directive.retire).id;
+  const Candidate& candidate = view.input.candidates[directive.candidate];
+  // Only a replica that goes up without the data needs the permission to begin an epoch. Lower numbers are higher
+  // states.
   if (candidate.holder || directive.state >= candidate.state) return order;
-  if (scene.situation.may_begin_epoch) {
-    order.epoch = scene.holders->next_epoch();
+  if (view.input.may_begin_epoch) {
+    order.epoch = view.holders->next_epoch();
   } else if (replica != nullptr && !model.has_primary()) {
     // Several replicas begin the epoch together, and the slower ones may need further orders for their path.
     order.epoch = replica->epoch;
@@ -80,10 +83,11 @@ Result<> Board::apply(const client::Event& change) {
   }
   if (key.partition >= entries_.size()) return fail(Code::Invalid, "the placement has no such partition");
   Entry& entry = entries_[key.partition];
+  // Each step compares and writes the owners, so the undecided step has now either committed or can never commit.
   if (key.kind == Kind::Owners) entry.step = 0;
   if (key.kind == Kind::Preference) plan_due_ = true;
   if (key.kind == Kind::Weights) weights_changed_ = true;
-  touch(key.partition);
+  mark_dirty(key.partition);
   return entry.apply(key, change, definition_.model, participants_);
 }
 
@@ -96,19 +100,19 @@ Result<> Board::apply_definition(const client::Event& change) {
   return {};
 }
 
-void Board::touch(PartitionId partition) {
+void Board::mark_dirty(PartitionId partition) {
   if (!entries_[partition].dirty) dirty_.push_back(partition);
   entries_[partition].dirty = true;
 }
 
-void Board::touch_all() {
-  for (PartitionId partition = 0; partition < entries_.size(); ++partition) touch(partition);
+void Board::mark_all_dirty() {
+  for (PartitionId partition = 0; partition < entries_.size(); ++partition) mark_dirty(partition);
 }
 
 void Board::review_weights() {
   if (weights_changed_) {
     weights_changed_ = false;
-    weights_calm_at_ = now_ + kCalmWeights;
+    weights_calm_at_ = now_ + kWeightsDebounce;
     weights_overdue_at_ = std::min(weights_overdue_at_, now_ + kLongestWeightsDelay);
   }
   if (now_ < std::min(weights_calm_at_, weights_overdue_at_)) return;
@@ -119,22 +123,24 @@ void Board::review_weights() {
 std::vector<client::Write> Board::review(Instant now) {
   now_ = now;
   review_weights();
-  while (!pauses_.empty() && pauses_.begin()->first <= now) {
-    touch(pauses_.begin()->second);
-    pauses_.erase(pauses_.begin());
+  while (!timers_.empty() && timers_.begin()->first <= now) {
+    mark_dirty(timers_.begin()->second);
+    timers_.erase(timers_.begin());
   }
   const bool redefined = std::exchange(definition_changed_, false);
   if (!redefined && now < participants_.next_due()) return {};
   ParticipantTable::Review review = participants_.review(definition_, now);
+  // Without a plan, the owners are the target, so no data moves.
   if (is_frozen()) planned_ = false;
   if (redefined || review.hosts_changed) plan_due_ = true;
-  if (redefined || review.hosts_changed || review.fitness_changed) touch_all();
-  for (const auto& [id, member] : participants_.members()) relist(*member);
+  if (redefined || review.hosts_changed || review.fitness_changed) mark_all_dirty();
+  // A new definition may have changed the throttle.
+  for (const auto& [id, member] : participants_.members()) update_ready(*member);
   return std::move(review.writes);
 }
 
 Instant Board::next_due() const {
-  const Instant pause = pauses_.empty() ? Instant::never() : pauses_.begin()->first;
+  const Instant pause = timers_.empty() ? Instant::never() : timers_.begin()->first;
   return std::min({participants_.next_due(), pause, weights_calm_at_, weights_overdue_at_});
 }
 
@@ -151,21 +157,21 @@ bool Board::settle(size_t limit) {
 void Board::forget(PartitionId partition, uint64_t step) {
   if (entries_[partition].step != step) return;
   entries_[partition].step = 0;
-  touch(partition);
+  mark_dirty(partition);
 }
 
 bool Board::is_idle() const {
-  return dirty_.empty() && urgent_.empty() && pauses_.empty() && pending_ == 0 && waiting_ == 0 &&
+  return dirty_.empty() && urgent_.empty() && timers_.empty() && pending_ == 0 && waiting_ == 0 &&
          (is_frozen() || !(plan_due_ || planning_));
 }
 
 // ---- Examination of a partition -----------------------------------------------------------------
 
-Scene Board::scene_of(const Entry& entry) const {
+PartitionView Board::view_of(const Entry& entry) const {
   TargetState state = plan_due_ || planning_ ? TargetState::Planning : TargetState::Planned;
   if (is_frozen()) state = TargetState::Frozen;
   const bool timed_out = entry.skips_at && now_ >= *entry.skips_at;
-  return make_scene({entry, target_of(entry), participants_, definition_, timed_out}, state);
+  return make_partition_view({entry, target_of(entry), participants_, definition_, timed_out}, state);
 }
 
 void Board::follow_heirs(Entry& entry) const {
@@ -181,6 +187,7 @@ void Board::follow_heirs(Entry& entry) const {
   };
   replace(entry.target);
   const bool has_new_owner = replace(entry.owners);
+  // The flag makes the next step store the new owners.
   if (has_new_owner) entry.owners_damaged = true;
 }
 
@@ -195,45 +202,49 @@ Members Board::heirs_of_holders(const Entry& entry) const {
   return heirs;
 }
 
-void Board::time_wait(PartitionId partition, const Comparison& comparison) {
+// The deadline is computed anew each time, because the definition's timeout can change during the wait.
+void Board::update_holder_timeout(PartitionId partition, const Comparison& comparison) {
   Entry& entry = entries_[partition];
-  if (entry.skips_at) pauses_.erase({*entry.skips_at, partition});
-  // A further holder that returns interrupts the wait only for its answer.
+  if (entry.skips_at) timers_.erase({*entry.skips_at, partition});
+  // The timeout keeps running while a holder that has just returned is asked for its version.
   if (!comparison.may_time_out && comparison.state != Comparison::State::Asking) entry.waits_since.reset();
   if (comparison.may_time_out && !entry.waits_since) entry.waits_since = now_;
   const milliseconds timeout = definition_.extensions.holder_timeout;
-  const bool was_over = entry.skips_at && now_ >= *entry.skips_at;
+  const bool had_expired = entry.skips_at && now_ >= *entry.skips_at;
   entry.skips_at.reset();
   if (!entry.waits_since || timeout == milliseconds::zero()) return;
   entry.skips_at = *entry.waits_since + timeout;
-  if (!was_over || now_ < *entry.skips_at) pauses_.emplace(*entry.skips_at, partition);
+  // An expiry that this examination has seen gets no new timer, which would fire in a busy loop.
+  if (!had_expired || now_ < *entry.skips_at) timers_.emplace(*entry.skips_at, partition);
 }
 
-std::vector<Directive> Board::due_orders(PartitionId partition, const Scene& scene) {
+std::vector<Directive> Board::due_orders(PartitionId partition, const PartitionView& view) {
   std::optional<Instant>& repeats_at = entries_[partition].repeats_at;
-  std::vector<Directive> orders = decide(definition_, scene.situation);
+  std::vector<Directive> orders = decide(definition_, view.input);
   if (std::ranges::none_of(orders, &Directive::repeats_copy)) {
-    if (repeats_at) pauses_.erase({*repeats_at, partition});
+    if (repeats_at) timers_.erase({*repeats_at, partition});
     repeats_at.reset();
     return orders;
   }
   if (!repeats_at) {
     repeats_at = now_ + kRepeatCopyAfter;
-    pauses_.emplace(*repeats_at, partition);
+    timers_.emplace(*repeats_at, partition);
   }
   if (now_ < *repeats_at) std::erase_if(orders, [](const Directive& order) { return order.repeats_copy; });
   return orders;
 }
 
-// A target becomes an owner with its first order, and then displaces an owner that is no target.
-Members Board::owners_after(const Entry& entry, const Scene& scene) const {
+// Fills up to `replicas` places, in this order: participants of the target that have a replica or are owners already,
+// the other previous owners, and any others with a replica. A participant of the target thus displaces an old owner
+// only with its first order.
+Members Board::owners_after(const Entry& entry, const PartitionView& view) const {
   const Members& target = target_of(entry);
   Members occupied;
   MemberRef primary;
-  for (size_t i = 0; i < scene.members.size(); ++i) {
-    const StateId heading = scene.situation.candidates[i].heading();
-    if (heading != definition_.model.initial()) occupied.push_back(scene.members[i]);
-    if (heading == 0 && definition_.model.has_primary()) primary = scene.members[i];
+  for (size_t i = 0; i < view.members.size(); ++i) {
+    const StateId heading = view.input.candidates[i].heading();
+    if (heading != definition_.model.initial()) occupied.push_back(view.members[i]);
+    if (heading == 0 && definition_.model.has_primary()) primary = view.members[i];
   }
   Members owners;
   const auto add = [&](const MemberRef& member) {
@@ -256,73 +267,80 @@ void Board::examine(PartitionId partition) {
   Entry& entry = entries_[partition];
   if (entry.step != 0) return;
   follow_heirs(entry);
-  const Scene scene = scene_of(entry);
-  account(partition, scene, due_orders(partition, scene));
-  time_wait(partition, scene.comparison);
+  const PartitionView view = view_of(entry);
+  update_queues(partition, view, due_orders(partition, view));
+  update_holder_timeout(partition, view.comparison);
+  // A trial run: step_of() builds the real write. Questions for versions are urgent, because a promotion waits for
+  // them.
   client::Write inquiries;
-  add_inquiry_writes(inquiries, keys_, partition, entry, scene.comparison);
+  add_inquiry_writes(inquiries, keys_, partition, entry, view.comparison);
   if (!inquiries.changes.empty()) urgent_.insert(partition);
-  if (has_chore(entry)) chores_.insert(partition);
+  if (needs_record_update(entry)) record_updates_.insert(partition);
 }
 
-void Board::count_loads(Entry& entry, const Scene& scene) {
+// Subtracts what the partition has added last time, and adds its present replicas, so that no sum over all partitions
+// is ever needed.
+void Board::count_loads(Entry& entry, const PartitionView& view) {
   for (const auto& [member, primary, pending] : entry.loads) {
     CHECK(member->replicas > 0, "a replica was not counted");
     --member->replicas;
     subtract_amounts(member->used, entry.counted_weights);
     if (primary) --member->primaries;
     if (!pending) continue;
+    CHECK(member->pending > 0 && pending_ > 0, "a pending transition was not counted");
     --member->pending;
     --pending_;
-    relist(*member);
+    update_ready(*member);
   }
   entry.loads.clear();
   entry.counted_weights = weights_of(entry.weights, definition_.extensions.dimensions);
-  for (size_t i = 0; i < scene.members.size(); ++i) {
-    const Candidate& each = scene.situation.candidates[i];
+  for (size_t i = 0; i < view.members.size(); ++i) {
+    const Candidate& each = view.input.candidates[i];
     if (!each.ordered && !each.pending) continue;
     const bool primary = each.heading() == 0 && definition_.model.has_primary();
-    Member& member = *entry.loads.emplace_back(scene.members[i], primary, each.pending).member;
+    Member& member = *entry.loads.emplace_back(view.members[i], primary, each.pending).member;
     ++member.replicas;
     add_amounts(member.used, entry.counted_weights);
     if (primary) ++member.primaries;
     if (!each.pending) continue;
     ++member.pending;
     ++pending_;
-    relist(member);
+    update_ready(member);
   }
 }
 
-void Board::account(PartitionId partition, const Scene& scene, const std::vector<Directive>& wanted) {
+void Board::update_queues(PartitionId partition, const PartitionView& view, const std::vector<Directive>& wanted) {
   Entry& entry = entries_[partition];
   urgent_.erase(partition);
-  chores_.erase(partition);
-  count_loads(entry, scene);
+  record_updates_.erase(partition);
+  count_loads(entry, view);
   for (const auto& [member, urgency] : std::exchange(entry.wants, {})) {
     waiting_ -= member->waiting.erase({urgency, partition});
-    relist(*member);
+    update_ready(*member);
   }
   for (const Directive& order : wanted) {
     if (order.urgency == Urgency::Immediate) {
       urgent_.insert(partition);
       continue;
     }
-    const MemberRef& member = entry.wants.emplace_back(scene.members[order.candidate], order.urgency).first;
+    const MemberRef& member = entry.wants.emplace_back(view.members[order.candidate], order.urgency).first;
     member->waiting.emplace(order.urgency, partition);
     ++waiting_;
-    relist(*member);
+    update_ready(*member);
   }
-  entry.next_owners = owners_after(entry, scene);
-  entry.holders_due = are_holders_due(entry, scene.holders);
+  entry.next_owners = owners_after(entry, view);
+  entry.holders_due = are_holders_due(entry, view.holders);
 }
 
-void Board::relist(Member& member) {
+// The throttled transitions wait in two levels: each member has a sorted queue, and ready_ has the first entry of each
+// member with room. The first entry of ready_ is thus the most urgent transition that no member's throttle blocks.
+void Board::update_ready(Member& member) {
   const bool is_next = !member.waiting.empty() && std::cmp_less(member.pending, definition_.throttle);
   const std::optional<Want> head = is_next ? std::optional(*member.waiting.begin()) : std::nullopt;
   if (head == member.head) return;
-  if (member.head) heads_.erase(heads_.find(*member.head));
+  if (member.head) ready_.erase(ready_.find(*member.head));
   member.head = head;
-  if (head) heads_.insert(*head);
+  if (head) ready_.insert(*head);
 }
 
 // ---- Steps --------------------------------------------------------------------------------------
@@ -342,13 +360,13 @@ std::optional<PartitionId> Board::most_urgent() const {
   if (!urgent_.empty()) return *urgent_.begin();
   // The counters of the throttles are right only when all partitions are examined.
   if (!dirty_.empty()) return {};
-  if (!heads_.empty() && std::cmp_less(pending_, definition_.total_throttle)) return heads_.begin()->second;
-  if (!chores_.empty()) return *chores_.begin();
+  if (!ready_.empty() && std::cmp_less(pending_, definition_.total_throttle)) return ready_.begin()->second;
+  if (!record_updates_.empty()) return *record_updates_.begin();
   return {};
 }
 
 bool Board::has_room(const Member& member, Urgency urgency) const {
-  const bool is_most_urgent = (heads_.empty() || urgency <= heads_.begin()->first) &&
+  const bool is_most_urgent = (ready_.empty() || urgency <= ready_.begin()->first) &&
                               (member.waiting.empty() || urgency <= member.waiting.begin()->first);
   return dirty_.empty() && is_most_urgent && std::cmp_less(member.pending, definition_.throttle);
 }
@@ -357,51 +375,55 @@ bool Board::has_room(const Member& member, Urgency urgency) const {
 std::optional<Step> Board::step_of(PartitionId partition) {
   Entry& entry = entries_[partition];
   CHECK(entry.step == 0, "a partition with an undecided step is queued");
-  Scene scene = scene_of(entry);
-  const std::vector<Directive> wanted = due_orders(partition, scene);
+  PartitionView view = view_of(entry);
+  const std::vector<Directive> wanted = due_orders(partition, view);
   Step step{.partition = partition, .number = last_step_ + 1};
   step.write.require(keys_.owners(partition), client::Condition::Kind::ModifiedAt, entry.owners_modified);
   step.write.require(keys_.holders(partition), client::Condition::Kind::ModifiedAt, entry.holders_modified);
-  add_orders(step.write, partition, scene, wanted);
-  add_inquiry_writes(step.write, keys_, partition, entry, scene.comparison);
+  add_orders(step.write, partition, view, wanted);
+  add_inquiry_writes(step.write, keys_, partition, entry, view.comparison);
+  // No order is admitted now, so the orders return to their queues.
   if (step.write.changes.empty()) {
-    account(partition, scene, wanted);
-    if (!has_chore(entry)) return {};
+    update_queues(partition, view, wanted);
+    if (!needs_record_update(entry)) return {};
   }
-  if (const ReplicaKeys* orphan = find_orphan(entry)) {
+  if (const ReplicaKeys* orphan = find_orphaned_order(entry)) {
     step.write.erase(keys_.order({orphan->member->id, orphan->incarnation}, partition));
   }
   // The orders count for the throttles from now on. The partition leaves the queues until the step is decided.
-  account(partition, scene, {});
-  add_records(step.write, partition, scene);
+  update_queues(partition, view, {});
+  add_records(step.write, partition, view);
   entry.step = ++last_step_;
   return step;
 }
 
-void Board::add_orders(client::Write& write, PartitionId partition, Scene& scene,
+void Board::add_orders(client::Write& write, PartitionId partition, PartitionView& view,
                        const std::vector<Directive>& wanted) const {
   size_t pending = pending_;
-  bool takes_away = false;
+  bool reduces_replicas = false;
   for (const Directive& order : wanted) {
-    const Member& member = *scene.members[order.candidate];
+    const Member& member = *view.members[order.candidate];
     const bool fits = std::cmp_less(pending, definition_.total_throttle) && has_room(member, order.urgency);
-    if ((order.urgency != Urgency::Immediate && !fits) || write.changes.size() == kMaxReplicas) continue;
-    add_order(write, partition, scene, order);
+    const bool is_throttled = order.urgency != Urgency::Immediate && !fits;
+    const bool step_is_full = write.changes.size() == kMaxReplicas;  // a step must fit into one transaction
+    if (is_throttled || step_is_full) continue;
+    add_order(write, partition, view, order);
     // The holder leaves the set together with the order to delete its data. A strict primary has retired the holder.
-    if (order.reason == Reason::Dropped && scene.situation.candidates[order.candidate].holder) {
+    if (order.reason == Reason::Dropped && view.input.candidates[order.candidate].holder) {
       CHECK(!definition_.is_strict(), "a holder of a strict placement is dropped");
-      scene.holders->retire(member.id);
+      view.holders->retire(member.id);
     }
-    Candidate& candidate = scene.situation.candidates[order.candidate];
-    takes_away = takes_away || order.state > candidate.state || candidate.stuck || order.retire;
+    Candidate& candidate = view.input.candidates[order.candidate];
+    reduces_replicas = reduces_replicas || order.state > candidate.state || candidate.stuck || order.retire;
     candidate.ordered = order.state;
     candidate.pending = true;
     ++pending;
   }
-  if (!takes_away) return;
-  // The replicas that make a replica dispensable must still be as this board knows them.
-  for (size_t i = 0; i < std::min(scene.members.size(), 2 * kMaxReplicas); ++i) {
-    const Member& member = *scene.members[i];
+  if (!reduces_replicas) return;
+  // Taking a replica down is safe only while the other replicas serve, so the step requires unchanged reports. The
+  // limit covers each replica and a successor, and bounds the size of the transaction.
+  for (size_t i = 0; i < std::min(view.members.size(), 2 * kMaxReplicas); ++i) {
+    const Member& member = *view.members[i];
     if (const ReplicaKeys* replica = entries_[partition].replica_of(member)) {
       write.require(keys_.report({member.id, member.incarnation()}, partition), client::Condition::Kind::ModifiedAt,
                     replica->report_modified);
@@ -409,26 +431,28 @@ void Board::add_orders(client::Write& write, PartitionId partition, Scene& scene
   }
 }
 
-void Board::add_records(client::Write& write, PartitionId partition, const Scene& scene) const {
+void Board::add_records(client::Write& write, PartitionId partition, const PartitionView& view) const {
   const Entry& entry = entries_[partition];
-  if (scene.holders && (scene.holders != entry.holders || entry.holders_damaged)) {
-    write.put(keys_.holders(partition), encode(*scene.holders));
+  if (view.holders && (view.holders != entry.holders || entry.holders_damaged)) {
+    write.put(keys_.holders(partition), encode(*view.holders));
   }
+  // The owners are written even if they are unchanged, because their new revision ends the step.
   IdList owners{.ids = {}, .controller = controller_, .tracks_holders = true};
   for (const MemberRef& member : entry.next_owners) owners.ids.push_back(member->id);
   write.put(keys_.owners(partition), encode(owners));
 }
 
 // The conditions ensure that a participant gets no replica after it was drained or has begun to leave.
-void Board::add_order(client::Write& write, PartitionId partition, const Scene& scene, const Directive& order) const {
+void Board::add_order(client::Write& write, PartitionId partition, const PartitionView& view,
+                      const Directive& order) const {
   using enum client::Condition::Kind;
-  const Member& member = *scene.members[order.candidate];
+  const Member& member = *view.members[order.candidate];
   const ReplicaKeys* replica = entries_[partition].replica_of(member);
   const std::string key = keys_.order({member.id, member.incarnation()}, partition);
   write.require(key, ModifiedAt, replica != nullptr ? replica->order_modified : 0)
       .require(member.live()->key, ModifiedAt, member.live()->modified)
       .require(keys_.drain(member.id), ModifiedAt, member.drain_modified)
-      .put(key, encode(order_of(order, scene, replica, definition_.model)), member.live()->lease);
+      .put(key, encode(order_of(order, view, replica, definition_.model)), member.live()->lease);
 }
 
 // ---- Plans --------------------------------------------------------------------------------------
@@ -446,6 +470,8 @@ bool Board::awaits_plan() const {
   return (plan_due_ || planning_) && !is_frozen() && !definition_.own_planner && entries_.size() <= kQuickPlan;
 }
 
+// The planner works on indexes: a *host* is a participant, and a *row* lists the hosts of one partition, the primary
+// first. The planner also gets the present layout, so that it can move as few replicas as possible.
 PlanJob Board::plan_job() {
   const auto replicas = static_cast<size_t>(definition_.replicas);
   const std::vector<Dimension>& dimensions = definition_.extensions.dimensions;
@@ -476,7 +502,7 @@ PlanJob Board::plan_job() {
       add_amounts(job.input.hosts[member->index].reserved, weights_of(entry.weights, dimensions));
     }
   }
-  // A short row also has the replicas on hosts that are gone, so that a move can name its source.
+  // A row with free places also lists the replicas on hosts that are gone, so that a move can name its source.
   Layout& present = job.input.present = Layout(job.rows.size(), replicas);
   for (size_t row = 0; row < job.rows.size(); ++row) {
     const auto add = [&](const MemberRef& member) {
@@ -517,7 +543,7 @@ void Board::set_plan(const PlanJob& job, const Layout& layout) {
   for (Entry& entry : entries_) {
     if (!entry.preference.empty()) entry.target = preferred(entry);
   }
-  touch_all();
+  mark_all_dirty();
 }
 
 }  // namespace witan::placement

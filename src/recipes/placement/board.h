@@ -1,4 +1,16 @@
-// Board: the decisions of a placement's controller, from the keys below Keys::all() alone. No I/O and no clock.
+// Board: the state machine of a placement's controller. Takes the changes of the placement's keys, and returns the
+// transactions that move replicas between participants. No I/O and no clock: the Reconciler drives the board.
+//
+//   apply()       copies a changed key, and marks its partition as dirty
+//   review()      handles timeouts and changed participants
+//   settle()      runs decide() for the dirty partitions, and queues those that need a write
+//   next_steps()  takes partitions from the queues, and builds one conditional write, a *step*, for each
+//   plan_job()    returns the input of the planner; set_plan() takes the result, the *target* of each partition
+//
+// An *order* tells a replica to change its state. Two *throttles* limit the unfinished orders: one for each
+// participant, and one for the placement. A step is *undecided* until the watch shows its write, or forget() withdraws
+// the step. The *owners* of a partition are its stored assignment, and its *holders* have its data. decision.h and
+// partition.h define the other terms.
 #pragma once
 
 #include <cstddef>
@@ -16,9 +28,9 @@
 #include "recipes/placement/keys.h"
 #include "recipes/placement/participant_table.h"
 #include "recipes/placement/partition.h"
+#include "recipes/placement/partition_view.h"
 #include "recipes/placement/planner/planner.h"
 #include "recipes/placement/records.h"
-#include "recipes/placement/scene.h"
 
 namespace witan::placement {
 
@@ -45,7 +57,7 @@ class Board {
  public:
   // A partition, with the board's own notes.
   struct Entry : Partition {
-    // The share of a member in the counters of Member.
+    // One replica as it is counted in Member, so that the next examination can subtract the replica again.
     struct Load {
       MemberRef member;
       bool primary = false;
@@ -86,8 +98,8 @@ class Board {
   // Whether no transition is pending or due.
   bool is_idle() const;
 
-  // Whether a plan is due that is so quick that a failover should wait for it. The plan finds successors that leave
-  // the primaries even, so that no healthy primary has to move afterwards.
+  // Whether a failover should wait for the due plan, because the placement is small enough to be planned quickly. The
+  // plan spreads the new primaries evenly, so that no healthy primary has to move afterwards.
   bool awaits_plan() const;
   // Whether the planner should run now. Otherwise a failover goes first, and the planner keeps the new primaries.
   bool wants_plan() const {
@@ -111,8 +123,8 @@ class Board {
   // The participants of a preference that count, up to the number of replicas.
   Members preferred(const Partition& partition) const;
   // Collects the input of decide().
-  Scene scene_of(const Entry& entry) const;
-  // For a destruction in slices. No other function may be called afterwards.
+  PartitionView view_of(const Entry& entry) const;
+  // Hands the entries over, so that the caller can free them without blocking its loop. Must be the last call.
   std::vector<Entry> dismantle() { return std::move(entries_); }
 
  private:
@@ -120,41 +132,41 @@ class Board {
   const Members& target_of(const Entry& entry) const { return planned_ ? entry.target : entry.owners; }
   Result<> apply_definition(const client::Event& change);
   // Makes a partition, or all partitions, due for examine().
-  void touch(PartitionId partition);
-  void touch_all();
+  void mark_dirty(PartitionId partition);
+  void mark_all_dirty();
 
   // Makes the plan due when a series of changes of weights has ended.
   void review_weights();
-  // Gives the places of absent owners to their heirs, so that a new id moves no data.
+  // Replaces each absent owner by its *heir*, which runs on the same storage under a new id, so that no data moves.
   void follow_heirs(Entry& entry) const;
   // The participants that have the storage of the partition's last holders under new ids.
   Members heirs_of_holders(const Entry& entry) const;
   // Starts or ends the timeout of a partition that waits for holders.
-  void time_wait(PartitionId partition, const Comparison& comparison);
+  void update_holder_timeout(PartitionId partition, const Comparison& comparison);
   // Returns the orders of decide(), without the repetitions of copies whose pause has not ended.
-  std::vector<Directive> due_orders(PartitionId partition, const Scene& scene);
-  // Returns the owners as they should be stored, given the orders in the scene.
-  Members owners_after(const Entry& entry, const Scene& scene) const;
+  std::vector<Directive> due_orders(PartitionId partition, const PartitionView& view);
+  // Returns the owners as they should be stored, given the orders in the view.
+  Members owners_after(const Entry& entry, const PartitionView& view) const;
   // Decides for the partition, and queues it if it needs a step. Skips a partition with an undecided step.
   void examine(PartitionId partition);
   // Replaces the partition's share in the counters and queues. `wanted` are the orders that are still to be given.
-  void account(PartitionId partition, const Scene& scene, const std::vector<Directive>& wanted);
-  // The part of account() for the counters of replicas, primaries and pending transitions.
-  void count_loads(Entry& entry, const Scene& scene);
-  // Updates the member's entry in heads_, after a change of its waiting or pending transitions.
-  void relist(Member& member);
-  // Returns the partition that gets the next step: failovers, then throttled transitions, then chores.
+  void update_queues(PartitionId partition, const PartitionView& view, const std::vector<Directive>& wanted);
+  // The part of update_queues() for the counters of replicas, primaries and pending transitions.
+  void count_loads(Entry& entry, const PartitionView& view);
+  // Updates the member's entry in ready_, after a change of its waiting or pending transitions.
+  void update_ready(Member& member);
+  // Returns the partition that gets the next step: failovers, then throttled transitions, then updates of records.
   std::optional<PartitionId> most_urgent() const;
   // Whether the member's throttle admits a transition, and no more urgent transition waits.
   bool has_room(const Member& member, Urgency urgency) const;
   // Returns the step of a queued partition; none if the partition no longer needs one.
   std::optional<Step> step_of(PartitionId partition);
-  // Adds the orders that the throttles admit, and enters them as pending in the scene.
-  void add_orders(client::Write& write, PartitionId partition, Scene& scene,
+  // Adds the orders that the throttles admit, and enters them as pending in the view.
+  void add_orders(client::Write& write, PartitionId partition, PartitionView& view,
                   const std::vector<Directive>& wanted) const;
-  void add_order(client::Write& write, PartitionId partition, const Scene& scene, const Directive& order) const;
+  void add_order(client::Write& write, PartitionId partition, const PartitionView& view, const Directive& order) const;
   // Adds the changes of the owners and the holders to a step.
-  void add_records(client::Write& write, PartitionId partition, const Scene& scene) const;
+  void add_records(client::Write& write, PartitionId partition, const PartitionView& view) const;
 
   const Keys keys_;
   const Revision controller_;  // IdList::controller
@@ -166,9 +178,9 @@ class Board {
 
   std::deque<PartitionId> dirty_;                     // to be examined
   std::set<PartitionId> urgent_;                      // have an immediate order
-  std::multiset<Want> heads_;                         // Member::head of all members
-  std::set<PartitionId> chores_;                      // their owners or holders are to be stored
-  std::set<std::pair<Instant, PartitionId>> pauses_;  // each Entry::repeats_at and skips_at after now_
+  std::multiset<Want> ready_;                         // the next transition of each member below its throttle
+  std::set<PartitionId> record_updates_;              // their owners or holders are to be stored
+  std::set<std::pair<Instant, PartitionId>> timers_;  // each Entry::repeats_at and skips_at after now_
   Instant now_;                                       // of the last review
   size_t pending_ = 0;                                // the sum of Member::pending
   size_t waiting_ = 0;                                // the size of all Member::waiting

@@ -49,7 +49,7 @@ class Comparer {
     return replica != nullptr && !replica->error.empty();
   }
   bool can_be_promoted(const MemberRef& member) const {
-    return member != nullptr && !has_failed(*member) && member->standing() != Standing::Leaving;
+    return member != nullptr && !has_failed(*member) && member->availability() != Availability::Leaving;
   }
 
   // Asks for a version that is read later than `after`. Returns null until the key has a version or an error.

@@ -1,4 +1,20 @@
-// The controller's rule for one partition: the next orders, from the target and the present replicas (P4, P5, P7).
+// decide(): the next orders for the replicas of one partition. A pure function of the placement's controller.
+//
+// The planner says where the replicas should be: the *target*, a list of participants with the primary first. decide()
+// compares the target with the present replicas, and returns the orders that are safe now. The controller calls
+// decide() again after each change, so a move takes several calls: add the new replica, wait for its copy, demote the
+// old primary, promote the new one, drop the old replica.
+//
+//   order     tells one replica which state to enter
+//   state     numbered from the highest. In the usual model: 0 primary, 1 replica (*resting*), 2 offline (*initial*)
+//   hop       one transition of the state model
+//   slot      a lock key. A state with a *bound* of n, such as the primary with 1, has n slots
+//   holder    a participant that is recorded as having the partition's data, like a member of Kafka's ISR
+//   strict    the primary maintains the holders, and only an operator can give up the last holder
+//   epoch     increases when a partition starts without a holder. The *founder* is the replica that starts it
+//   stand-in  a temporary replica outside the target
+//
+// The guarantees are P4, P5 and P7 of docs/reference/guarantees/placement.md.
 #pragma once
 
 #include <cstddef>
@@ -11,8 +27,8 @@
 
 namespace witan::placement {
 
-// The fitness of a live participant for replicas, best first.
-enum class Standing : uint8_t {
+// Whether a live participant may get and keep replicas, best first.
+enum class Availability : uint8_t {
   Usable,
   Drained,  // keeps a replica as long as the partition needs it
   Leaving,  // stops soon in any case
@@ -20,15 +36,15 @@ enum class Standing : uint8_t {
 
 // A live participant that has a replica or the data of the partition, or is usable and may get a replica.
 struct Candidate {
-  Standing standing = Standing::Usable;
-  std::optional<size_t> position{};  // in the target
+  Availability availability = Availability::Usable;
+  std::optional<size_t> position{};  // the index in the target; none: not in the target
   StateId state = 0;                 // the initial state without a replica, and in the error state
   bool failed = false;               // the error state
   std::optional<StateId> ordered{};  // the last order
   bool pending = false;              // the replica has not carried out `ordered` yet
   bool stuck = false;                // the replica cannot follow its order, which is unreadable or needs a denied slot
   bool yields = false;               // the planner has given the replica's room to another partition
-  double primaries = 0;              // of all partitions, divided by the weight
+  double primaries = 0;              // the participant's number of primaries, divided by its weight
   std::optional<size_t> holder{};    // the index in Holders::current
   std::optional<size_t> former{};    // the index in Holders::former
   bool founder = false;              // the pending order lets the replica begin the next epoch
@@ -41,7 +57,8 @@ struct Candidate {
   StateId heading() const { return pending && ordered ? *ordered : state; }
 };
 
-struct Situation {
+// The facts about one partition that decide() needs.
+struct DecisionInput {
   struct Slot {
     StateId state = 0;
     uint32_t number = 0;
@@ -55,23 +72,24 @@ struct Situation {
   };
   std::vector<Candidate> candidates;
   std::vector<Slot> taken;  // held, or named by a pending order
-  size_t targets = 0;       // also the absent ones
+  size_t targets = 0;       // the size of the target, including absent participants
   bool planning = false;    // the target is about to change
   std::vector<IdleHolder> idle_holders{};
   bool may_begin_epoch = false;  // no holder is present or awaited
-  bool comparing = false;        // any holder may turn out to have the newest data
+  bool comparing = false;        // the holders are being asked for their versions (comparison.h)
 };
 
-// Most urgent first.
+// The priority of an order at the throttles, which limit the concurrent transitions. Most urgent first.
 enum class Urgency : uint8_t {
   Immediate,  // does not wait for the throttles
   Offline,    // no replica serves the partition
   Short,      // the partition has too few replicas that stay
-  Balance,
+  Balance,    // the order only improves the distribution, or cleans up
 };
 
+// An order before it is stored: the candidate should enter `state`.
 struct Directive {
-  size_t candidate = 0;
+  size_t candidate = 0;  // the index in DecisionInput::candidates
   StateId state = 0;
   uint32_t slot = 0;
   Reason reason = Reason::Assigned;
@@ -82,9 +100,9 @@ struct Directive {
 
 // The number of further usable candidates that the partition needs for Definition::least_replicas(). A failed replica
 // is not replaced, because a transition that fails everywhere would otherwise go from participant to participant.
-size_t shortage(const Definition& definition, const Situation& situation);
+size_t shortage(const Definition& definition, const DecisionInput& input);
 
 // Returns at most one order for each candidate. Any subset of the orders is safe.
-std::vector<Directive> decide(const Definition& definition, const Situation& situation);
+std::vector<Directive> decide(const Definition& definition, const DecisionInput& input);
 
 }  // namespace witan::placement

@@ -1,4 +1,8 @@
 // Drainer: drains a participant, and waits until it has no replica and is no holder (rules P5, P7).
+//
+// The drainer only writes a key that marks the participant, and then polls. The controller moves the replicas away. A
+// *holder* is a participant that is still recorded as having the data of a partition.
+// The numbered rules are in docs/reference/guarantees/placement.md.
 #pragma once
 
 #include <cstddef>

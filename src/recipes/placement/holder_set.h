@@ -1,4 +1,10 @@
 // HolderSet: the holders of one partition of a strict placement, as its primary reads and changes them (rule P8).
+//
+// The *holders* are the replicas that have all acknowledged writes, like Kafka's ISR. The primary *admits* a replica
+// after it has copied the data, and removes a holder before it acknowledges a write without that holder. Each change is
+// a compare-and-swap of one key, fenced by the token of the primary's lock, its *slot*. A *ticket* names one run of a
+// replica, so that a late admission fails after a restart.
+// The numbered rules are in docs/reference/guarantees/placement.md.
 #pragma once
 
 #include <optional>

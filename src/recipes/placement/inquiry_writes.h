@@ -1,4 +1,7 @@
 // Brings the inquiries of a partition in line with the questions of its comparison. No I/O.
+//
+// Before a promotion, the controller can compare the versions of the replicas' data (comparison.h). An *inquiry* is the
+// key with the question to one participant, which writes its answer into the same key.
 #pragma once
 
 #include "client/connection/batcher.h"

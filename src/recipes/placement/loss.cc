@@ -29,18 +29,18 @@ client::Compare has_no_primary(const Board& board, const Keys& keys, PartitionId
 
 }  // namespace
 
-bool waits_for_holders(const Board& board, const Partition& partition, const Scene& scene) {
-  if (scene.holders && scene.holders->versions) return scene.comparison.state == Comparison::State::Waiting;
-  return supply_of(partition, scene.holders, board.participants(), board.definition()) == Supply::Awaited;
+bool waits_for_holders(const Board& board, const Partition& partition, const PartitionView& view) {
+  if (view.holders && view.holders->versions) return view.comparison.state == Comparison::State::Waiting;
+  return supply_of(partition, view.holders, board.participants(), board.definition()) == Supply::Awaited;
 }
 
 std::optional<client::TxnRequest> loss_acceptance(const Board& board, const Keys& keys, PartitionId partition,
                                                   client::Revision read_at) {
   const Board::Entry& entry = board.partitions()[partition];
-  const Scene scene = board.scene_of(entry);
-  const Holders before = scene.holders.value_or(Holders{.epoch = 1});
-  const bool waits = waits_for_holders(board, entry, scene);
-  if (!waits && scene.comparison.state != Comparison::State::Stopped) return {};
+  const PartitionView view = board.view_of(entry);
+  const Holders before = view.holders.value_or(Holders{.epoch = 1});
+  const bool waits = waits_for_holders(board, entry, view);
+  if (!waits && view.comparison.state != Comparison::State::Stopped) return {};
 
   Holders next = before;
   std::vector<client::Compare> conditions;
@@ -48,7 +48,7 @@ std::optional<client::TxnRequest> loss_acceptance(const Board& board, const Keys
     conditions.push_back(has_no_primary(board, keys, partition));
     // The last holder goes first, so that the former holders have the order of the holders.
     for (const Holder& holder : before.current | std::views::reverse) {
-      if (std::ranges::count(scene.comparison.available, holder.id) > 0) continue;
+      if (std::ranges::count(view.comparison.available, holder.id) > 0) continue;
       const std::string registrations = keys.live(holder.id) + "/";
       conditions.push_back(client::Compare::create_revision(registrations, client::CompareResult::Less, read_at + 1));
       conditions.back().range_end = client::prefix_end(registrations);
@@ -69,7 +69,7 @@ std::optional<client::TxnRequest> loss_acceptance(const Board& board, const Keys
 // The primary may keep running, because the new epoch only tells the former holders to save their data.
 std::optional<client::TxnRequest> skip_acceptance(const Board& board, const Keys& keys, PartitionId partition,
                                                   const std::string& id) {
-  Holders next = board.scene_of(board.partitions()[partition]).holders.value_or(Holders());
+  Holders next = board.view_of(board.partitions()[partition]).holders.value_or(Holders());
   if (!next.versions) return {};
   const size_t erased = std::erase_if(next.versions->skipped,
                                       [&](const SkippedHolder& each) { return each.holder.id == id && !each.newer; });
@@ -80,7 +80,7 @@ std::optional<client::TxnRequest> skip_acceptance(const Board& board, const Keys
 
 std::optional<client::TxnRequest> return_to_holder(const Board& board, const Keys& keys, PartitionId partition,
                                                    const std::string& id) {
-  Holders next = board.scene_of(board.partitions()[partition]).holders.value_or(Holders());
+  Holders next = board.view_of(board.partitions()[partition]).holders.value_or(Holders());
   if (!next.versions) return {};
   std::vector<SkippedHolder>& skipped = next.versions->skipped;
   const auto found =

@@ -1,4 +1,8 @@
 // The operator's acceptance of a loss of data in a strict placement (rule P8). No I/O.
+//
+// A strict partition stays offline rather than start without its *holders*, the participants that have its data. These
+// transactions end that wait. A *skipped* holder was absent when a timeout promoted another holder (comparison.h).
+// The numbered rules are in docs/reference/guarantees/placement.md.
 #pragma once
 
 #include <optional>
@@ -9,8 +13,8 @@
 
 namespace witan::placement {
 
-// Whether the partition of the scene gets no primary before a holder returns, or an operator gives the holders up.
-bool waits_for_holders(const Board& board, const Partition& partition, const Scene& scene);
+// Whether the partition of the view gets no primary before a holder returns, or an operator gives the holders up.
+bool waits_for_holders(const Board& board, const Partition& partition, const PartitionView& view);
 
 // Returns the transaction that gives up the holders for which a partition waits or has stopped; none if there
 // are no such holders. The transaction fails if an awaited holder has returned after `read_at`, the board's revision.

@@ -71,7 +71,7 @@ Model Model::chain(const std::string& other, const std::string& top) {
   return make(std::move(states), std::move(transitions)).value();
 }
 
-// A search in breadth from each target, against the direction of the transitions. A path through a state with a bound
+// A breadth-first search backwards from each destination. A path must not pass through a state with a bound, because it
 // would wait for a slot that the controller has not reserved.
 Result<> Model::find_paths(const std::vector<std::pair<StateId, StateId>>& edges) {
   const auto count = static_cast<StateId>(states_.size());
@@ -88,7 +88,7 @@ Result<> Model::find_paths(const std::vector<std::pair<StateId, StateId>>& edges
       }
     }
     for (StateId from = 0; from < count; ++from) {
-      // A replica enters a state that it only passes through on the way to another state.
+      // An intermediate state is never a final destination, so it need not be reachable from every state.
       if (from == to || distance(from, to) > 0 || !(serves(to) || to == initial())) continue;
       return fail(Code::Invalid,
                   fmt::format("the model has no path from {} to {}: add a transition. A path may not pass "

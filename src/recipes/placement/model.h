@@ -1,4 +1,7 @@
 // Model: a checked state model, with the next hop between any two states.
+//
+// The usual model is offline <-> replica <-> primary. A *hop* is one transition. A *bound* limits the replicas of a
+// partition in a state, such as 1 for the primary, and each of these replicas needs a lock key, a *slot*.
 #pragma once
 
 #include <cstddef>

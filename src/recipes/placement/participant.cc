@@ -10,7 +10,7 @@ namespace witan::placement {
 namespace {
 
 constexpr Duration kRegistrationTimeout = seconds(5);
-constexpr Duration kCheckForDuplicate = milliseconds(500);
+constexpr Duration kDuplicateCheckInterval = milliseconds(500);
 // After a loss, the participant joins again when its replicas are offline, but at the latest after this time.
 constexpr Duration kRejoinAfter = seconds(1);
 
@@ -19,8 +19,8 @@ constexpr Duration kRejoinAfter = seconds(1);
 Participant::Participant(client::Session& session, Keys keys, ParticipantOptions options, Handlers handlers)
     : session_(session), api_(session.api()), keys_(std::move(keys)), options_(std::move(options)),
       handlers_(std::move(handlers)),
-      listener_(session.listen({.on_lost = [this](LeaseId) { lose("its lease has ended"); }})), batcher_(api_),
-      timer_(api_.loop()), hand_over_(api_.loop()), reconcile_(api_.loop(), [this] { reconcile(); }),
+      listener_(session.listen({.on_lost = [this](LeaseId) { on_registration_lost("its lease has ended"); }})),
+      batcher_(api_), timer_(api_.loop()), hand_over_(api_.loop()), reconcile_(api_.loop(), [this] { reconcile(); }),
       definition_watch_(api_, keys_, [this](const Result<Definition>& definition) { on_definition(definition); }) {
   batcher_.use_reserve();  // for the hand-over of a participant that leaves
   ledger_.on_change = [this](PartitionId partition) {
@@ -41,6 +41,7 @@ std::vector<Replicas*> Participant::all_replicas() const {
   return all;
 }
 
+// The handler may belong to a superseded registration. At most one registration runs a handler for a partition.
 void Participant::finish(PartitionId partition, const Result<>& outcome) {
   const std::vector<Replicas*> all = all_replicas();
   const auto owner = std::ranges::find_if(all, [&](const Replicas* each) { return each->runs_handler(partition); });
@@ -69,7 +70,7 @@ void Participant::on_definition(const Result<Definition>& definition) {
   definition_ = *definition;
   if (is_first) {
     handlers_.on_model(definition->model);
-    enter();
+    register_id();
   }
   if (is_first && options_.controller) {
     handlers_.controller.on_error = [this](const Error& error) { abort(error); };
@@ -82,13 +83,13 @@ void Participant::stop() {
   if (stop_ != Stop::None) return;
   stop_ = Stop::Requested;
   reconcile_.schedule();
-  if (phase_ != Phase::In) return;
+  if (phase_ != Phase::Registered) return;
   announce_leaving();
   replicas_->leave();
   hand_over_.start(options_.hand_over, [this] {
-    if (phase_ != Phase::In) return;
+    if (phase_ != Phase::Registered) return;
     if (!replicas_->empty()) handlers_.on_notice("the hand-over has not ended in time, so the replicas go offline now");
-    phase_ = Phase::Falling;
+    phase_ = Phase::SteppingDown;
     replicas_->step_down(Reason::Stopped);
     reconcile_.schedule();
   });
@@ -98,23 +99,26 @@ void Participant::abort(const Error& error) {
   if (result_) result_ = error;
   stop();
   reconcile_.schedule();
+  // After NotFound, the placement is deleted, and the replicas can still delete their keys. After other errors, their
+  // writes may never succeed, and must not delay the end.
   if (error.code != Code::NotFound) {
     for (Replicas* each : all_replicas()) each->give_up_writes();
   }
   if (replicas_ == nullptr) return;
-  phase_ = Phase::Falling;
+  phase_ = Phase::SteppingDown;
   replicas_->step_down(Reason::Stopped);
 }
 
 void Participant::reconcile() {
-  CHECK((replicas_ != nullptr) == (phase_ == Phase::In || phase_ == Phase::Falling));
+  CHECK((replicas_ != nullptr) == (phase_ == Phase::Registered || phase_ == Phase::SteppingDown));
   if (!result_) controller_.reset();
   std::erase_if(superseded_, [](const auto& each) { return each->empty(); });
-  const bool has_left = phase_ == Phase::In && stop_ == Stop::Announced;
-  if ((has_left || phase_ == Phase::Falling) && replicas_->empty()) return deregister();
+  const bool has_left = phase_ == Phase::Registered && stop_ == Stop::Announced;
+  if ((has_left || phase_ == Phase::SteppingDown) && replicas_->empty()) return deregister();
   if (stop_ == Stop::None) return;
-  if (phase_ == Phase::Entering) return deregister();
-  if (phase_ != Phase::Out || !superseded_.empty()) return;
+  if (phase_ == Phase::Registering) return deregister();
+  // on_end promises that no handler runs, so the superseded replicas must be offline, too.
+  if (phase_ != Phase::Unregistered || !superseded_.empty()) return;
   phase_ = Phase::Ended;
   timer_.cancel();
   controller_.reset();
@@ -130,33 +134,35 @@ Profile Participant::profile() const {
   return made;
 }
 
-void Participant::enter() {
+// The registrations of one id queue up like the waiters of a lock, so only one process has the id at a time.
+void Participant::register_id() {
   if (stop_ != Stop::None) return;
-  phase_ = Phase::Entering;
+  phase_ = Phase::Registering;
   phase_guard_ = std::make_unique<Guard>();
   duplicate_.reset();
   ticket_ = session_.queue().enter(keys_.live(options_.id), encode(profile()), Instant::never(),
-                                   [this](const Result<client::Place>& place) { on_entered(place); });
-  timer_.start(kCheckForDuplicate, [this] { check_for_duplicate(); });
+                                   [this](const Result<client::Place>& place) { on_registered(place); });
+  timer_.start(kDuplicateCheckInterval, [this] { check_for_duplicate(); });
 }
 
-void Participant::on_entered(const Result<client::Place>& place) {
+void Participant::on_registered(const Result<client::Place>& place) {
   timer_.cancel();
   phase_guard_.reset();
   if (!place) {
     ticket_ = 0;
-    phase_ = Phase::Out;
-    // A full quota is an error for a new participant. A participant that has run only takes its place back, so its
-    // session may use the reserve.
-    if (place_.lease == 0 || place.error().code != Code::Exhausted) return abort(place.error());
+    phase_ = Phase::Unregistered;
+    // A full storage quota is an error for a new participant. A participant that has run only replaces its earlier key,
+    // so its session may use the reserve above the quota.
+    const bool is_first_registration = place_.lease == 0;
+    if (is_first_registration || place.error().code != Code::Exhausted) return abort(place.error());
     session_.use_reserve();
-    return timer_.start(api_.pause(backoff_), [this] { enter(); });
+    return timer_.start(api_.pause(backoff_), [this] { register_id(); });
   }
   if (stop_ != Stop::None) return;
   backoff_.reset();
-  phase_ = Phase::In;
+  phase_ = Phase::Registered;
   place_ = *place;
-  session_.held_keys().add(place_.key, place_.create_revision, [this] { lose("its key was deleted"); });
+  session_.held_keys().add(place_.key, place_.create_revision, [this] { on_registration_lost("its key was deleted"); });
   replicas_ = std::make_unique<Replicas>(
       session_, keys_, Replicas::Registration{options_.id, place_, options_.profile.storage, ledger_}, *definition_,
       handlers_.replicas,
@@ -174,18 +180,21 @@ void Participant::check_for_duplicate() {
   const std::string prefix = keys_.live(options_.id) + "/";
   api_.range({.key = prefix, .range_end = client::prefix_end(prefix)}, kRegistrationTimeout,
              phase_guard_->wrap([this](const Result<client::RangeResponse>& registrations) {
-               timer_.start(kCheckForDuplicate, [this] { check_for_duplicate(); });
-               // A new leader of the cluster can extend leases.
+               timer_.start(kDuplicateCheckInterval, [this] { check_for_duplicate(); });
+               // A failed read restarts the patience, because the cluster may be electing a leader, which extends
+               // leases.
                registrations && !registrations->kvs.empty() ? on_registrations(*registrations) : duplicate_.reset();
              }));
 }
 
+// The oldest registration has the id. The patience starts again whenever another registration becomes the oldest.
 void Participant::on_registrations(const client::RangeResponse& registrations) {
   const client::KeyValue& first = *std::ranges::min_element(registrations.kvs, {}, &client::KeyValue::create_revision);
   const Instant now = api_.loop().now();
   if (!duplicate_ || duplicate_->created != first.create_revision) {
     duplicate_ = {first.create_revision, now};
-    if (first.lease == session_.lease() || first.lease == place_.lease) return;
+    const bool is_own = first.lease == session_.lease() || first.lease == place_.lease;
+    if (is_own) return;
     return handlers_.on_notice(
         fmt::format("the id {} is in use; waiting for the end of that program's lease", options_.id));
   }
@@ -195,16 +204,17 @@ void Participant::on_registrations(const client::RangeResponse& registrations) {
                                    address.empty() ? "" : " at " + address, options_.id, keys_.name())});
 }
 
-void Participant::lose(const std::string& why) {
-  // A superseded registration whose key was deleted may still wait for its writes.
+void Participant::on_registration_lost(const std::string& why) {
+  // No write can succeed without the lease. Superseded replicas may still wait for writes, too, if their registration
+  // had only lost its key.
   if (!session_.holds(place_.lease)) {
     for (Replicas* each : all_replicas()) each->give_up_writes();
   }
   if (phase_ == Phase::Deregistering) return on_deregistered();
   if (replicas_ == nullptr) return;
-  const bool was_in = phase_ == Phase::In;
-  phase_ = Phase::Falling;
-  if (was_in) {
+  const bool was_registered = phase_ == Phase::Registered;
+  phase_ = Phase::SteppingDown;
+  if (was_registered) {
     handlers_.on_notice(fmt::format("{} has lost its replicas, because {}", options_.id, why));
   }
   replicas_->step_down(Reason::Lost);
@@ -234,19 +244,22 @@ void Participant::announce_leaving() {
 
 // The orders are deleted last, because the controller can write orders as long as the registration exists.
 void Participant::deregister() {
-  const bool was_in = phase_ != Phase::Entering;
+  const bool was_registered = phase_ != Phase::Registering;
   replicas_.reset();
   answers_.reset();
   timer_.cancel();
   phase_ = Phase::Deregistering;
   phase_guard_ = std::make_unique<Guard>();
   session_.held_keys().remove(place_.key, place_.create_revision);
-  // The orders would stay as long as the lease, so only its loss or a refusal ends the attempts to delete them.
+  // The session and its lease can outlive the participant, so the deletion of the orders normally has no time limit.
+  // The limit applies if no orders are known, if the servers refuse this client, or if the orders end with a lost
+  // lease.
   const bool is_refused = !result_ && is_lasting(result_.error());
-  if (!was_in || is_refused || !session_.holds(place_.lease))
+  if (!was_registered || is_refused || !session_.holds(place_.lease))
     timer_.start(kRegistrationTimeout, [this] { on_deregistered(); });
-  session_.queue().leave(std::exchange(ticket_, 0),
-                         phase_guard_->wrap([this, was_in] { was_in ? delete_orders() : on_deregistered(); }));
+  session_.queue().leave(std::exchange(ticket_, 0), phase_guard_->wrap([this, was_registered] {
+    was_registered ? delete_orders() : on_deregistered();
+  }));
 }
 
 void Participant::delete_orders() {
@@ -254,16 +267,17 @@ void Participant::delete_orders() {
   const std::string prefix = keys_.orders(Incarnation{options_.id, place_.create_revision});
   api_.delete_range({.key = prefix, .range_end = client::prefix_end(prefix)}, kRegistrationTimeout,
                     phase_guard_->wrap([this](const Result<client::DeleteRangeResponse>& deleted) {
-                      const Code code = deleted ? Code::Invalid : deleted.error().code;
-                      if (code != Code::Unknown && code != Code::Unavailable) return on_deregistered();
+                      const bool should_retry = !deleted && (deleted.error().code == Code::Unknown ||
+                                                             deleted.error().code == Code::Unavailable);
+                      if (!should_retry) return on_deregistered();
                       timer_.start(api_.pause(backoff_), [this] { delete_orders(); });
                     }));
 }
 
 void Participant::on_deregistered() {
-  phase_ = Phase::Out;
+  phase_ = Phase::Unregistered;
   phase_guard_.reset();
-  timer_.start(Duration::zero(), [this] { enter(); });
+  timer_.start(Duration::zero(), [this] { register_id(); });
   reconcile_.schedule();
 }
 

@@ -1,5 +1,13 @@
-// Participant: keeps an id registered in a placement, with the Replicas of each registration, and stands for the
-// election of the controller.
+// Participant: the life cycle of a process that hosts replicas of a placement.
+//
+// The participant reads the placement's definition, and registers its id with a key under its lease. While the
+// registration lasts, a Replicas object carries out the controller's orders. After the loss of the lease or the key,
+// the replicas go offline, and the participant registers again:
+//
+//   Unregistered -> Registering -> Registered -> SteppingDown -> Deregistering -> Unregistered (-> Ended)
+//
+// stop() begins a *hand-over*: the participant marks its registration as leaving, and serves until the controller has
+// moved the replicas away. A participant can also be a candidate in the election of the controller.
 #pragma once
 
 #include <cstdint>
@@ -30,7 +38,7 @@ struct ParticipantOptions {
   std::string id;                                 // must pass check_id()
   Profile profile{};                              // must pass check()
   Duration hand_over = seconds(10);               // between stop() and stepping down without orders
-  Duration patience = seconds(12);                // for another registration of the id
+  Duration patience = seconds(12);                // the longest wait while another process has the id
   std::optional<ControllerOptions> controller{};  // none: does not stand for election
   bool keeps_data = true;                         // false: refuses a strict placement
 };
@@ -76,14 +84,15 @@ class Participant {
   // The value of the registration.
   Profile profile() const;
   // Registers, which waits while another registration has the id.
-  void enter();
-  void on_entered(const Result<client::Place>& place);
+  void register_id();
+  void on_registered(const Result<client::Place>& place);
   // During that wait, reads the registrations of the id, and aborts if one outlasts the patience.
   void check_for_duplicate();
   void on_registrations(const client::RangeResponse& registrations);
   // Ends all roles at once, after the loss of the lease or of the key.
-  void lose(const std::string& why);
-  // Ends the lost registration without waiting for its handlers, so that the other partitions can return.
+  void on_registration_lost(const std::string& why);
+  // Ends the lost registration without waiting for its handlers, so that a slow handler blocks only its own partition.
+  // The old replicas move to superseded_, and go offline there.
   void supersede();
   // Marks the registration, so that the controller hands the replicas over.
   void announce_leaving();
@@ -102,15 +111,15 @@ class Participant {
   std::optional<Controller> controller_;
 
   enum class Phase : uint8_t {
-    Out,
-    Entering,
-    In,
-    Falling,        // the replicas step down, because the registration is lost or the participant ends
+    Unregistered,
+    Registering,
+    Registered,
+    SteppingDown,   // the replicas step down, because the registration is lost or the participant ends
     Deregistering,  // no replica is left, except for superseded ones
     Ended,
-  } phase_ = Phase::Out;
-  client::Ticket ticket_ = 0;
-  client::Place place_;  // of the last registration
+  } phase_ = Phase::Unregistered;
+  client::Ticket ticket_ = 0;  // of the request in the session's lock queue for the id
+  client::Place place_;        // the key, lease and create revision of the last registration
   struct Duplicate {
     Revision created = 0;
     Instant seen_since;
@@ -118,7 +127,7 @@ class Participant {
   std::optional<Duplicate> duplicate_;  // the other registration that has the id
   HandlerLedger ledger_;
   std::vector<std::unique_ptr<Replicas>> superseded_;  // of lost registrations, until they are offline
-  std::unique_ptr<Replicas> replicas_;                 // in the phases In and Falling
+  std::unique_ptr<Replicas> replicas_;                 // exactly in the phases Registered and SteppingDown
   std::optional<VersionAnswers> answers_;              // as long as replicas_, if the program reports versions
   // Announced: the registration says that the participant leaves.
   enum class Stop : uint8_t { None, Requested, Announced } stop_ = Stop::None;
@@ -130,7 +139,7 @@ class Participant {
   env::Timer hand_over_;
   env::OncePerTurn reconcile_;
   DefinitionWatch definition_watch_;
-  std::unique_ptr<Guard> phase_guard_;  // of the requests of the phases Entering and Deregistering
+  std::unique_ptr<Guard> phase_guard_;  // drops the callbacks of a phase that has ended
   Guard guard_;
 };
 

@@ -8,7 +8,7 @@
 namespace witan::placement {
 namespace {
 
-Profile lasting_part(Profile profile) {
+Profile without_status_flags(Profile profile) {
   profile.knows_extensions = profile.reports_versions = false;
   profile.leaving = profile.expired = false;
   return profile;
@@ -27,6 +27,8 @@ MemberRef ParticipantTable::find(std::string_view id) const {
   return found == members_.end() ? nullptr : found->second;
 }
 
+// An *heir* is a participant that was restarted on the same disk under a new id. The heir must be the only other user
+// of the storage, because the location of the data is ambiguous otherwise.
 MemberRef ParticipantTable::heir_of(const Holder& entry) const {
   const auto users = storages_.find(entry.storage);
   if (users == storages_.end()) return nullptr;
@@ -47,7 +49,8 @@ void ParticipantTable::review_storages(const Definition& definition) {
     const Profile* profile = member->profile();
     if (profile != nullptr && !profile->storage.empty()) storages_[profile->storage].push_back(id);
   }
-  // In other placements, participants may share an identity without sharing their data.
+  // Only a placement that compares versions passes partitions to heirs. In other placements, participants may name the
+  // same storage without sharing their data.
   const bool has_heirs = definition.extensions.compares_versions;
   for (const auto& [id, member] : members_) {
     if (member->profile() == nullptr) continue;
@@ -75,13 +78,14 @@ Result<> ParticipantTable::apply(const ParsedKey& key, const client::Event& chan
   return {};
 }
 
+// The key is <name>/view/live/<id>/<lease in hexadecimal>, and the value is a Profile.
 Result<> ParticipantTable::apply_registration(Member& member, const client::Event& change) {
   const client::KeyValue& kv = change.kv;
   if (change.type == client::EventType::Delete) {
     std::erase_if(member.registrations, [&](const auto& each) { return each.second.key == kv.key; });
     return {};
   }
-  // The key names the lease, because an operator's put detaches the key from the lease.
+  // The lease is parsed from the key, because kv.lease is 0 after an operator has overwritten the key.
   LeaseId lease = 0;
   std::from_chars(kv.key.data() + kv.key.rfind('/') + 1, kv.key.data() + kv.key.size(), lease, 16);
   if (lease == 0 || kv.key != fmt::format("{}/{:x}", keys_.live(member.id), lease)) {
@@ -99,13 +103,16 @@ void ParticipantTable::retry() {
   for (const auto& [id, member] : members_) member->writing = false;
 }
 
+// Rebuilding the replicas of many absent participants could overload the remaining ones. A participant that is drained
+// or has an heir is absent on purpose, and does not count.
 std::string ParticipantTable::reason_to_freeze(const Definition& definition) const {
   if (definition.maintenance) return "maintenance is on";
   int64_t absent = 0;
   int64_t live = 0;
   for (const auto& [id, member] : members_) {
     live += member->live() != nullptr ? 1 : 0;
-    absent += member->live() == nullptr && member->record && !member->drain && member->heir.empty() ? 1 : 0;
+    const bool is_missing = member->live() == nullptr && member->record && !member->drain && member->heir.empty();
+    absent += is_missing ? 1 : 0;
   }
   if (absent * 100 <= definition.max_absent_percent * (absent + live)) return "";
   return fmt::format("{} of {} participants are absent, which is more than {}%", absent, absent + live,
@@ -117,34 +124,38 @@ std::optional<Profile> ParticipantTable::wanted_record(Member& member, const Def
   if (member.live() != nullptr) member.left_in_order = member.live()->profile.leaving;
   if (member.is_usable() || !frozen_.empty()) member.away_since.reset();
   if (member.profile() == nullptr || !member.heir.empty()) return {};
-  Profile record = lasting_part(*member.profile());
+  Profile record = without_status_flags(*member.profile());
   if (member.is_usable()) return record;
+  // A stored expiry stays in force, although a new controller begins the delay again.
   record.expired = member.record && member.record->expired;
   if (!frozen_.empty()) return record;
   if (!member.away_since) member.away_since = now;
   const Instant expiry = *member.away_since + definition.delay;
-  const Instant end = member.left_in_order || member.drain ? expiry : expiry + kRemembered;
-  for (const Instant due : {expiry, end}) {
+  // Only the record of a failed participant outlasts the expiry, so that the failure still counts for a freeze.
+  const Instant deadline = member.left_in_order || member.drain ? expiry : expiry + kRemembered;
+  for (const Instant due : {expiry, deadline}) {
     if (due > now) next_due_ = std::min(next_due_, due);
   }
   record.expired = record.expired || now >= expiry;
-  return member.live() == nullptr && now >= end && !member.awaited ? std::nullopt : std::optional(record);
+  const bool is_forgotten = member.live() == nullptr && now >= deadline && !member.awaited;
+  return is_forgotten ? std::nullopt : std::optional(record);
 }
 
 bool ParticipantTable::review_absence(Member& member, const Definition& definition, Instant now) {
-  if (member.live() != nullptr && member.standing() != Standing::Leaving) {
+  if (member.live() != nullptr && member.availability() != Availability::Leaving) {
     member.absent_since.reset();
     return false;
   }
   if (!member.absent_since) member.absent_since = now;
-  const Instant end = *member.absent_since + definition.delay;
-  // The record of a drained participant expires while the participant still runs.
+  const Instant deadline = *member.absent_since + definition.delay;
+  // The record of a drained participant expires while the participant still runs, so that expiry does not end the wait.
   const bool given_up = !member.record || (member.record->expired && !member.drain);
-  if (given_up || now >= end) return false;
-  next_due_ = std::min(next_due_, end);
+  if (given_up || now >= deadline) return false;
+  next_due_ = std::min(next_due_, deadline);
   return true;
 }
 
+// The order matters: the heirs affect the freeze, and the freeze affects the delay of each member.
 ParticipantTable::Review ParticipantTable::review(const Definition& definition, Instant now) {
   Review review;
   next_due_ = Instant::never();
@@ -168,11 +179,13 @@ ParticipantTable::Review ParticipantTable::review(const Definition& definition, 
     member->awaited = awaited;
     const std::optional<Profile> record = wanted_record(*member, definition, now);
     const bool counted = record && !record->expired && !(member->drain && member->drain->evacuate);
-    const std::pair seen(member->incarnation(), member->live() != nullptr ? member->standing() : Standing::Usable);
+    const std::pair seen(member->incarnation(),
+                         member->live() != nullptr ? member->availability() : Availability::Usable);
     if (member->counted != counted || member->seen != seen) review.fitness_changed = true;
     member->counted = counted;
     member->seen = seen;
     if (counted) hosts.emplace_back(id, *record);
+    // Each record has at most one write in flight.
     const bool is_stored = record ? record == member->record && !member->record_damaged : member->record_modified == 0;
     if (is_stored || member->writing) continue;
     member->writing = true;

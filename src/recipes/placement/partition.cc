@@ -11,6 +11,8 @@ namespace {
 bool is_deleted(const client::Event& change) { return change.type == client::EventType::Delete; }
 Revision revision_of(const client::Event& change) { return is_deleted(change) ? 0 : change.kv.mod_revision; }
 
+// This function and the next one store the revisions before they decode the value, so that the controller's conditional
+// writes also succeed on an unreadable key.
 Result<> apply_order(ReplicaKeys& replica, const client::Event& change, const Model& model) {
   replica.order_created = change.kv.create_revision;
   replica.order_modified = revision_of(change);
@@ -69,6 +71,8 @@ Result<> apply_preference(Partition& partition, const client::Event& change, Par
   return {};
 }
 
+// The owners and the holders also survive the deletion of their key. The key counts as damaged until its value is
+// decoded, so that each early return makes the controller restore the key.
 Result<> apply_owners(Partition& partition, const client::Event& change, ParticipantTable& participants) {
   partition.owners_modified = revision_of(change);
   partition.owners_damaged = true;
@@ -102,11 +106,12 @@ Result<> Partition::apply(const ParsedKey& key, const client::Event& change, con
   if (key.kind == Kind::Slot) {
     const std::optional<StateId> state = model.find(key.state, key.slot);
     if (!state || !model.is_bounded(*state)) return fail(Code::Invalid, "the model has no such slot");
-    const Situation::Slot slot{*state, key.slot};
+    const DecisionInput::Slot slot{*state, key.slot};
     std::erase_if(slots, [&](const Slot& each) { return each.slot == slot; });
     if (!is_deleted(change)) slots.push_back({slot, change.kv.value.substr(0, kMaxName), change.kv.create_revision});
     return {};
   }
+  // The key is an order or a report. Both share one entry, which exists as long as either key does.
   auto replica = std::ranges::find_if(replicas, [&](const ReplicaKeys& each) {
     return each.incarnation == key.incarnation && each.member->id == key.id;
   });
@@ -134,29 +139,33 @@ const InquiryKey* Partition::inquiry_of(const Member& member) const {
 }
 
 Candidate Partition::candidate(const Member& member, const Model& model) const {
-  Candidate made{.standing = member.standing(),
-                 .state = model.initial(),
-                 .primaries = static_cast<double>(member.primaries) / static_cast<double>(member.profile()->weight)};
+  Candidate result{.availability = member.availability(),
+                   .state = model.initial(),
+                   .primaries = static_cast<double>(member.primaries) / static_cast<double>(member.profile()->weight)};
   const ReplicaKeys* replica = replica_of(member);
-  if (replica == nullptr) return made;
-  made.state = replica->state;
-  made.failed = !replica->error.empty();
-  made.pending = replica->is_pending();
+  if (replica == nullptr) return result;
+  result.state = replica->state;
+  result.failed = !replica->error.empty();
+  result.pending = replica->is_pending();
   // A replica without an order goes offline.
-  made.ordered = replica->order_modified == 0 ? model.initial() : replica->ordered;
-  made.stuck = !made.ordered;
-  if (made.stuck || !made.pending || made.failed || made.ordered == made.state) return made;
-  const auto slot = std::ranges::find(slots, Situation::Slot{*made.ordered, replica->slot}, &Slot::slot);
-  made.stuck = model.distance(made.state, *made.ordered) == 0 || (slot != slots.end() && slot->holder != member.id);
-  return made;
+  result.ordered = replica->order_modified == 0 ? model.initial() : replica->ordered;
+  result.stuck = !result.ordered;
+  const bool is_in_transition = !result.stuck && result.pending && !result.failed && result.ordered != result.state;
+  if (!is_in_transition) return result;
+  const auto slot = std::ranges::find(slots, DecisionInput::Slot{*result.ordered, replica->slot}, &Slot::slot);
+  const bool has_no_path = model.distance(result.state, *result.ordered) == 0;
+  const bool slot_is_taken = slot != slots.end() && slot->holder != member.id;
+  result.stuck = has_no_path || slot_is_taken;
+  return result;
 }
 
-std::vector<Situation::Slot> Partition::taken_slots(const Model& model) const {
-  std::vector<Situation::Slot> taken;
+std::vector<DecisionInput::Slot> Partition::taken_slots(const Model& model) const {
+  std::vector<DecisionInput::Slot> taken;
   taken.reserve(slots.size());
   for (const Slot& each : slots) taken.push_back(each.slot);
   for (const ReplicaKeys& each : replicas) {
-    // A replica whose slot was deleted takes the slot again.
+    // An order reserves its slot while the order is pending. An answered order does so, too, if the slot's key was
+    // deleted, because the replica then takes the slot again.
     const bool claims = each.is_current() && each.ordered && model.is_bounded(*each.ordered) && each.error.empty();
     if (claims && (each.is_pending() || std::ranges::count(slots, each.member->id, &Slot::holder) == 0)) {
       taken.push_back({*each.ordered, each.slot});

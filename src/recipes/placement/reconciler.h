@@ -1,4 +1,7 @@
 // Reconciler: the work of a leading controller. Follows all keys of the placement, and commits the board's steps.
+//
+// The Board makes all decisions, and this class does its I/O: the watch, the timers, the calls of the planner, and the
+// retries. A *step* is one conditional write with the next orders for the replicas of one partition.
 #pragma once
 
 #include <cstddef>

@@ -18,7 +18,8 @@ using enum client::Condition::Kind;
 
 // Handlers beyond the throttle, so that a failover does not wait for long copies.
 constexpr size_t kExtraHandlers = 8;
-constexpr size_t kMostOverdue = 256;  // each has a thread
+// Limits the handlers that hang past their timeout, because each of them keeps a thread.
+constexpr size_t kMostOverdue = 256;
 // A write is repeated after this time if no change of its keys has arrived, for example because its slot is taken.
 constexpr Duration kRewriteAfter = milliseconds(250);
 
@@ -58,7 +59,7 @@ client::Cache Replicas::follow(const std::string& prefix,
               const bool is_of_replica = key.kind == ParsedKey::Kind::Order || key.kind == ParsedKey::Kind::Report;
               if (!is_of_replica || key.partition >= definition_.partitions) continue;
               (this->*on_change)(key.partition, change);
-              touch(key.partition);
+              mark_dirty(key.partition);
             }
           }};
 }
@@ -74,14 +75,15 @@ void Replicas::on_order(PartitionId partition, const client::TableChange& change
   Replica& replica = replica_of(partition);
   const Revision before = std::exchange(replica.order_created, change.deleted ? 0 : change.item.create_revision());
   replica.order_modified = change.deleted ? 0 : change.item.mod_revision();
-  replica.command.reset();
+  replica.ordered.reset();
   replica.holders.reset();
   if (const Result<Order> order = decode<Order>(change.item.value())) {
-    if (const auto state = model_.find(order->state, order->slot)) replica.command = {*state, *order};
+    if (const auto state = model_.find(order->state, order->slot)) replica.ordered = {*state, *order};
   }
-  if (before == 0 || before == replica.order_created || is_offline(replica)) return;
+  const bool order_was_deleted = before != 0 && before != replica.order_created;
+  if (!order_was_deleted || is_offline(replica)) return;
   // An operator has deleted the order, or the lease has ended.
-  replica.falls = true;
+  replica.must_go_offline = true;
   end_roles(replica);
 }
 
@@ -90,13 +92,14 @@ void Replicas::on_order(PartitionId partition, const client::TableChange& change
 void Replicas::on_report(PartitionId partition, const client::TableChange& change) {
   Replica& replica = replica_of(partition);
   replica.report_modified = change.deleted ? 0 : change.item.mod_revision();
-  replica.stored.reset();
+  replica.stored_report.reset();
   Result<Report> report = decode<Report>(change.item.value());
   if (!report) return;
   const std::optional<Report::Claim> claim = std::exchange(report->claim, std::nullopt);
-  replica.stored = *std::move(report);
+  replica.stored_report = *std::move(report);
   const std::optional<StateId> state = claim ? model_.find(claim->state, claim->slot) : std::nullopt;
   if (!state || !model_.is_bounded(*state) || !session_.holds(registration_.lease)) return;
+  // One transaction has written the report and created the slot, so the report's revision is the fencing token.
   const RoleGrant role{.id = ++ledger_.last_role,
                        .partition = partition,
                        .bounded_state = claim->state,
@@ -109,14 +112,14 @@ void Replicas::on_report(PartitionId partition, const client::TableChange& chang
   handlers_.on_role(role);
 }
 
-void Replicas::touch(PartitionId partition) {
+void Replicas::mark_dirty(PartitionId partition) {
   if (!replicas_.at(partition).dirty) dirty_.push_back(partition);
   replicas_.at(partition).dirty = true;
   reconcile_.schedule();
 }
 
 void Replicas::reconcile() {
-  // After a pause of the process, this turn can come before the session's notice.
+  // After a pause of the process, the lease may have expired before the session has notified its listeners.
   if (!session_.holds(registration_.lease) && stepping_down_ != Reason::Lost) step_down(Reason::Lost);
   for (size_t left = client::kSliceKeys; left > 0 && !dirty_.empty(); --left) {
     const auto found = replicas_.find(dirty_.front());
@@ -125,7 +128,7 @@ void Replicas::reconcile() {
     replica.dirty = false;
     examine(replica);
     if (replica.is_leftover) publish_leftover(replica);
-    const bool has_keys = replica.order_modified != 0 || replica.report_modified != 0 || replica.freeing > 0;
+    const bool has_keys = replica.order_modified != 0 || replica.report_modified != 0 || replica.slots_deleting > 0;
     const bool must_write = can_write() && (has_keys || replica.writing);
     if (is_offline(replica) && replica.slots.empty() && !replica.dirty && !must_write) replicas_.erase(found);
   }
@@ -134,21 +137,25 @@ void Replicas::reconcile() {
   if (empty()) on_progress_({});
 }
 
+// Frees the slots that are no longer needed, queues the next hop, and sends the next write. A hop that needs a slot is
+// queued only by a later call, after write_next() has claimed the slot.
 void Replicas::examine(Replica& replica) {
   // A failed replica that must go offline gets one attempt to leave the error state, so that a stop always ends.
-  if (leaving_ && replica.error) replica.falls = true;
-  const bool goes_down = stepping_down_ || replica.falls;
+  if (leaving_ && replica.error) replica.must_go_offline = true;
+  const bool goes_down = stepping_down_ || replica.must_go_offline;
   if (replica.error && goes_down && replica.was_reset && !replica.running) replica.error.reset();
-  if (is_offline(replica)) replica.falls = replica.was_reset = false;
+  if (is_offline(replica)) replica.must_go_offline = replica.was_reset = false;
   end_unneeded_slots(replica);
   if (replica.running) interrupt(replica);
   acknowledge(replica);
   if (const std::optional<Goal> hop = next_hop(replica); hop && !lacks_slot(replica, hop->state)) {
-    due_.emplace(!model_.is_bounded(replica.state) && !model_.is_bounded(hop->state), replica.partition);
+    // Promotions and demotions sort first, so that a failover overtakes the waiting copies.
+    const bool can_wait = !model_.is_bounded(replica.state) && !model_.is_bounded(hop->state);
+    due_hops_.emplace(can_wait, replica.partition);
   }
   if (!can_write() || replica.writing) return;
   // A second write from the same revisions would fail, so the replica waits for a change or for retry_later().
-  if (replica.written_over == std::pair(replica.order_modified, replica.report_modified)) return;
+  if (replica.last_write_basis == std::pair(replica.order_modified, replica.report_modified)) return;
   write_next(replica);
 }
 
@@ -159,13 +166,13 @@ void Replicas::release(PartitionId partition, uint64_t role) {
   if (found == replicas_.end()) return;
   Replica& replica = found->second;
   if (replica.has_role && replica.role.id == role) {
-    replica.falls = true;
+    replica.must_go_offline = true;
     end_roles(replica);
   }
   for (Slot& slot : replica.slots) {
     if (slot.role.id == role) end_slot(replica, slot);
   }
-  touch(partition);
+  mark_dirty(partition);
 }
 
 void Replicas::step_down(Reason reason) {
@@ -173,18 +180,18 @@ void Replicas::step_down(Reason reason) {
   stepping_down_ = reason;
   for (auto& [partition, replica] : replicas_) {
     if (reason == Reason::Lost) end_roles(replica);
-    touch(partition);
+    mark_dirty(partition);
   }
 }
 
 void Replicas::leave() {
   leaving_ = true;
-  for (const auto& [partition, replica] : replicas_) touch(partition);
+  for (const auto& [partition, replica] : replicas_) mark_dirty(partition);
 }
 
 void Replicas::give_up_writes() {
-  gave_up_ = true;
-  for (const auto& [partition, replica] : replicas_) touch(partition);
+  writes_disabled_ = true;
+  for (const auto& [partition, replica] : replicas_) mark_dirty(partition);
 }
 
 void Replicas::end_role(Replica& replica) {
@@ -198,7 +205,7 @@ void Replicas::end_slot(Replica& replica, Slot& slot) {
   slot.ended = true;
   session_.held_keys().remove(slot.role.place.key, slot.role.place.create_revision);
   handlers_.on_role_ended(slot.role);
-  ++replica.freeing;
+  ++replica.slots_deleting;
   free_slot(slot.role);
 }
 
@@ -227,8 +234,8 @@ void Replicas::free_slot(const RoleGrant& role) {
   batcher_.add(std::move(write), Instant::never(), [this, role](const Result<client::Written>& written) {
     if (!can_write()) return;
     if (written) {
-      --replicas_.at(role.partition).freeing;
-      return touch(role.partition);
+      --replicas_.at(role.partition).slots_deleting;
+      return mark_dirty(role.partition);
     }
     on_write_error(written.error());
     env::Loop& loop = session_.api().loop();
@@ -252,11 +259,12 @@ bool Replicas::lacks_slot(Replica& replica, StateId state) const {
 Replicas::Goal Replicas::goal_of(Replica& replica) const {
   const bool is_idle = replica.error || replica.state == model_.initial();
   if (leaving_ && is_idle && stepping_down_ != Reason::Lost) return {model_.initial(), Reason::Stopped};
-  if (replica.falls) return {model_.initial(), Reason::Lost};
+  if (replica.must_go_offline) return {model_.initial(), Reason::Lost};
+  // A replica that has lost only its slot is demoted, but need not go offline.
   if (lacks_slot(replica, replica.state)) return {stepping_down_ ? model_.initial() : model_.resting(), Reason::Lost};
   if (stepping_down_) return {model_.initial(), *stepping_down_};
-  if (!replica.command) return {replica.state};
-  return {replica.command->state, replica.command->order.reason};
+  if (!replica.ordered) return {replica.state};
+  return {replica.ordered->state, replica.ordered->order.reason};
 }
 
 std::optional<Replicas::Goal> Replicas::next_hop(Replica& replica) const {
@@ -267,25 +275,26 @@ std::optional<Replicas::Goal> Replicas::next_hop(Replica& replica) const {
     return Goal{model_.next(replica.state, goal.state), goal.reason};
   }
   // The only hop out of the error state leads to the initial state. It needs a stop or a new order.
-  if (stepping_down_ || replica.falls) return replica.was_reset ? std::nullopt : std::optional(goal);
-  const bool is_new = replica.command && replica.order_modified > replica.acknowledged;
+  if (stepping_down_ || replica.must_go_offline) return replica.was_reset ? std::nullopt : std::optional(goal);
+  const bool is_new = replica.ordered && replica.order_modified > replica.acknowledged;
   return is_new && goal.state == model_.initial() ? std::optional(goal) : std::nullopt;
 }
 
 // A replica in the error state answers an order that it cannot follow with the error, so that the order takes no room
 // of the throttle.
 void Replicas::acknowledge(Replica& replica) const {
-  if (!replica.command || must_retire(replica)) return;
+  if (!replica.ordered || must_retire(replica)) return;
   if (is_blocked(replica) && error_of(replica)) replica.acknowledged = replica.order_modified;
-  const bool arrived = !replica.running && replica.state == replica.command->state;
+  const bool arrived = !replica.running && replica.state == replica.ordered->state;
   const bool is_stuck = !arrived && (!replica.running || replica.running->overdue);
   if (replica.error ? is_stuck : arrived) replica.acknowledged = replica.order_modified;
 }
 
 void Replicas::start_hops() {
-  while (!due_.empty() && ledger_.running < static_cast<size_t>(definition_.throttle) + kExtraHandlers) {
-    const auto found = replicas_.find(due_.extract(due_.begin()).value().second);
+  while (!due_hops_.empty() && ledger_.running < static_cast<size_t>(definition_.throttle) + kExtraHandlers) {
+    const auto found = replicas_.find(due_hops_.extract(due_hops_.begin()).value().second);
     if (found == replicas_.end()) continue;
+    // The goal may have changed while the replica was queued.
     const std::optional<Goal> hop = next_hop(found->second);
     if (hop && !lacks_slot(found->second, hop->state)) start_hop(found->second, *hop);
   }
@@ -294,14 +303,15 @@ void Replicas::start_hops() {
 void Replicas::start_hop(Replica& replica, Goal hop) {
   const PartitionId partition = replica.partition;
   CHECK(!replica.running, "two handlers run for one replica");
-  if (replica.error) replica.was_reset = stepping_down_ || replica.falls;
+  if (replica.error) replica.was_reset = stepping_down_ || replica.must_go_offline;
   if (ledger_.overdue >= kMostOverdue) {
     replica.acknowledged = replica.order_modified;
     fail_replica(replica, fmt::format("{} handlers have not returned after their timeout: restart the participant",
                                       ledger_.overdue));
-    return touch(partition);
+    return mark_dirty(partition);
   }
   if (is_offline(replica)) {
+    // The role of the replica begins with its first hop, and is fenced by the key of the order.
     replica.role = {.id = ++ledger_.last_role,
                     .partition = partition,
                     .place = {.key = keys_.order(incarnation_, partition),
@@ -316,13 +326,14 @@ void Replicas::start_hop(Replica& replica, Goal hop) {
       loop.call_at(loop.now() + definition_.transition_timeout, [this, partition] { time_out(partition); });
   ++ledger_.running;
   const Slot* slot = slot_of(replica, model_.is_bounded(hop.state) ? hop.state : replica.state);
-  // The goal decides, because a path upwards can begin with a state that is only passed through.
+  // The direction follows from the goal, because the number of an intermediate state says nothing about the direction.
   const Goal goal = goal_of(replica);
   std::optional<Ascent> ascent;
-  if (!replica.error && replica.command && goal.reason == Reason::Assigned && goal.state < replica.state) {
+  const bool is_ordered_up = replica.ordered && goal.reason == Reason::Assigned && goal.state < replica.state;
+  if (!replica.error && is_ordered_up) {
     ascent = {.ticket = {incarnation_, replica.order_modified},
               .definition = first_definition_,
-              .epoch = replica.command->order.epoch,
+              .epoch = replica.ordered->order.epoch,
               .is_first_attempt = replica.acknowledged != replica.order_modified};
   }
   handlers_.on_hop({.partition = partition,
@@ -333,13 +344,13 @@ void Replicas::start_hop(Replica& replica, Goal hop) {
                     .ascent = std::move(ascent)});
 }
 
-// A hop downwards is never pointless, because the replica has to take the hop anyway.
+// Before its timeout, only a hop upwards is interrupted, because a replica that stops needs the hops downwards anyway.
 void Replicas::interrupt(Replica& replica) {
   Running& running = *replica.running;
   const StateId initial = model_.initial();
   const bool upwards = model_.is_bounded(running.to) || replica.state == initial ||
                        model_.distance(running.to, initial) > model_.distance(replica.state, initial);
-  const bool is_unwanted = stepping_down_ || replica.falls || (leaving_ && !model_.serves(replica.state));
+  const bool is_unwanted = stepping_down_ || replica.must_go_offline || (leaving_ && !model_.serves(replica.state));
   const bool pointless = !replica.error && upwards && (is_unwanted || lacks_slot(replica, running.to));
   if (running.interrupted || (!pointless && !running.overdue)) return;
   running.interrupted = true;
@@ -357,7 +368,7 @@ void Replicas::time_out(PartitionId partition) {
   replica.acknowledged = running.order;
   fail_replica(replica, fmt::format("the transition to {} timed out after {}", model_.name(running.to),
                                     wire::duration_text(definition_.transition_timeout)));
-  touch(partition);
+  mark_dirty(partition);
 }
 
 bool Replicas::runs_handler(PartitionId partition) const {
@@ -369,14 +380,14 @@ void Replicas::finish(PartitionId partition, const Result<>& outcome) {
   Replica& replica = replicas_.at(partition);
   CHECK(replica.running.has_value(), "a handler has returned twice");
   const Running running = *std::exchange(replica.running, std::nullopt);
-  touch(partition);
+  mark_dirty(partition);
   ledger_.on_change(partition);
   --(running.overdue ? ledger_.overdue : ledger_.running);
   if (running.overdue) return;  // time_out() has failed the replica
   session_.api().loop().cancel(running.timer);
   if (!outcome) {
-    // The program has only obeyed if the role was lost meanwhile, so the replica starts again without an operator.
-    replica.falls = replica.falls || running.interrupted;
+    // An interrupted handler is expected to fail, so the replica leaves the error state without an operator's reset.
+    replica.must_go_offline = replica.must_go_offline || running.interrupted;
     replica.acknowledged = running.order;
     return fail_replica(replica, outcome.error().message);
   }
@@ -403,12 +414,12 @@ void Replicas::supersede() {
     CHECK(!ledger_.leftovers.contains(partition), "two registrations have the same partition");
     ledger_.leftovers.emplace(partition, std::nullopt);
     replica.is_leftover = true;
-    touch(partition);
+    mark_dirty(partition);
   }
 }
 
 void Replicas::wake(PartitionId partition) {
-  if (replicas_.contains(partition)) touch(partition);
+  if (replicas_.contains(partition)) mark_dirty(partition);
   reconcile_.schedule();
 }
 
@@ -447,8 +458,9 @@ void Replicas::read_holders(Replica& replica) {
       on_holders_error(stored.error());
       return retry_later(partition);
     }
+    // A read that began before the present order may be older than the holders on which the order relies.
     if (found->second.order_modified == order) found->second.holders = *std::move(stored);
-    touch(partition);
+    mark_dirty(partition);
   });
 }
 
@@ -458,27 +470,32 @@ void Replicas::on_holders_error(const Error& error) {
   holders_denied_ = true;
 }
 
+// To *retire* a holder is to remove it from the record, so that its data may be deleted. In a strict placement only the
+// primary does that, at the request of the controller. The order is acknowledged once this function returns false.
 bool Replicas::must_retire(Replica& replica) const {
-  if (!replica.command || replica.command->order.retire.empty() || !definition_.is_strict()) return false;
+  if (!replica.ordered || replica.ordered->order.retire.empty() || !definition_.is_strict()) return false;
   if (replica.acknowledged == replica.order_modified || replica.state != 0 || lacks_slot(replica, 0)) return false;
   if (!replica.holders) return true;
   // The controller has counted the holders of its order's revision. After a later change, it must decide again.
   const std::optional<Holders>& record = replica.holders->record;
   if (!record || replica.holders->modified > replica.order_modified) return false;
-  return replica.command->order.retire != self_.id && std::ssize(record->current) > definition_.min_holders;
+  return replica.ordered->order.retire != self_.id && std::ssize(record->current) > definition_.min_holders;
 }
 
 client::Write Replicas::retirement(Replica& replica) const {
   const std::string key = keys_.holders(replica.partition);
   const client::Place& slot = slot_of(replica, 0)->role.place;
   Holders next = *replica.holders->record;
-  next.retire(replica.command->order.retire);
+  next.retire(replica.ordered->order.retire);
   client::Write write;
   write.require(key, ModifiedAt, replica.holders->modified).require(slot.key, CreatedAt, slot.create_revision);
   write.put(key, encode(next));
   return write;
 }
 
+// The participant checks the holders itself, so that an outdated order cannot promote a replica without the data. A
+// replica may claim as a holder, or if its order lets it begin the next *epoch*: a start without the old holders. If
+// the placement compares data versions, a holder must also have won the comparison (comparison.h).
 bool Replicas::add_holders_to_claim(const Replica& replica, client::Write& claim) const {
   const std::string key = keys_.holders(replica.partition);
   const std::optional<Holders>& record = replica.holders->record;
@@ -487,13 +504,14 @@ bool Replicas::add_holders_to_claim(const Replica& replica, client::Write& claim
   if (definition_.extensions.compares_versions && !record->versions) return false;
   Holders next = *record;
   if (!record->find(self_, definition_.strictness)) {
-    if (replica.command->order.epoch != record->next_epoch()) return false;
+    if (replica.ordered->order.epoch != record->next_epoch()) return false;
     // Only an operator gives up the holders of a strict placement, whatever the order says.
     if (definition_.is_strict() && !record->current.empty() && !planted(Bug::HoldersIgnored)) return false;
     next.begin_epoch(self_);
   } else if (record->versions && !record->versions->is_eligible(incarnation_)) {
     return false;
   }
+  // The new primary will change the data, so the next promotion needs a new comparison.
   if (next.versions) {
     next.versions->confirmed[self_.id] = incarnation_.number;
     next.versions->eligible.clear();
@@ -505,7 +523,7 @@ bool Replicas::add_holders_to_claim(const Replica& replica, client::Write& claim
 
 // ---- Writes -------------------------------------------------------------------------------------
 
-bool Replicas::can_write() const { return !gave_up_ && session_.holds(registration_.lease); }
+bool Replicas::can_write() const { return !writes_disabled_ && session_.holds(registration_.lease); }
 
 bool Replicas::is_offline(const Replica& replica) const {
   return replica.state == model_.initial() && !replica.error && !replica.running;
@@ -520,22 +538,26 @@ Report Replicas::report_of(Replica& replica) const {
           .error = error.value_or("")};
 }
 
+// Sends at most one of four writes: the deletion of the keys of an offline replica that is no longer wanted, a changed
+// report, the claim of a slot, or the retirement of a holder.
+//
 // Each write that creates the report also requires the order. A late copy of the write therefore fails after the
 // deletion of both keys.
 void Replicas::write_next(Replica& replica) {
   if (replica.order_modified == 0 && replica.report_modified == 0) return;
   const std::optional<Goal> hop = next_hop(replica);
   const bool is_wanted = !stepping_down_ && !leaving_ && replica.order_modified != 0 &&
-                         (!replica.command || replica.command->state != model_.initial());
-  const bool ends = is_offline(replica) && !is_wanted;
+                         (!replica.ordered || replica.ordered->state != model_.initial());
+  const bool deletes_keys = is_offline(replica) && !is_wanted;
   const Report report = report_of(replica);
-  const bool is_silent = replica.report_modified == 0 && replica.state == model_.initial() && report.error.empty();
-  const bool is_reported = is_silent || replica.stored == report;
-  // A change of the report goes first, because a taken slot rejects the claim, and the controller needs the state to
-  // see that.
-  const bool claims =
-      (is_reported || replica.report_modified == 0) && hop && lacks_slot(replica, hop->state) && replica.freeing == 0;
-  if (!claims && !ends && is_reported) {
+  const bool needs_no_report =
+      replica.report_modified == 0 && replica.state == model_.initial() && report.error.empty();
+  const bool is_reported = needs_no_report || replica.stored_report == report;
+  // A changed report is written before the claim and not with it, because a claim fails while the slot is taken. The
+  // controller would then never learn the replica's state.
+  const bool report_allows_claim = is_reported || replica.report_modified == 0;
+  const bool claims = report_allows_claim && hop && lacks_slot(replica, hop->state) && replica.slots_deleting == 0;
+  if (!claims && !deletes_keys && is_reported) {
     if (!must_retire(replica)) return;
     if (!replica.holders) return read_holders(replica);
     return send(replica, retirement(replica));
@@ -545,11 +567,12 @@ void Replicas::write_next(Replica& replica) {
   const std::string order_key = keys_.order(incarnation_, replica.partition);
   client::Write write;
   write.require(report_key, ModifiedAt, replica.report_modified);
-  if (claims || ends || replica.report_modified == 0) write.require(order_key, ModifiedAt, replica.order_modified);
-  if (ends) {
+  if (claims || deletes_keys || replica.report_modified == 0)
+    write.require(order_key, ModifiedAt, replica.order_modified);
+  if (deletes_keys) {
     write.erase(report_key).erase(order_key);
   } else if (claims) {
-    CHECK(replica.command && replica.command->state == hop->state, "a path passes through a state with a bound");
+    CHECK(replica.ordered && replica.ordered->state == hop->state, "a path passes through a state with a bound");
     return claim(replica, std::move(write));
   } else {
     write.put(report_key, encode(report), registration_.lease);
@@ -564,9 +587,10 @@ void Replicas::claim(Replica& replica, client::Write write) {
     if (!allowed) return retry_later(replica.partition);
   }
   Report report = report_of(replica);
-  report.claim = {replica.command->order.state, replica.command->order.slot};
+  report.claim = {replica.ordered->order.state, replica.ordered->order.slot};
   const std::string slot = keys_.slot(replica.partition, report.claim->state, report.claim->slot);
   write.require(registration_.key, CreatedAt, registration_.create_revision);
+  // This condition is the mutual exclusion. planted() is true only when a simulation tests its own checkers.
   if (!planted(Bug::SlotNotCompared)) write.require(slot, CreatedAt, 0);
   write.put(slot, incarnation_.id, registration_.lease);
   write.put(keys_.report(incarnation_, replica.partition), encode(report), registration_.lease);
@@ -575,8 +599,9 @@ void Replicas::claim(Replica& replica, client::Write write) {
 
 void Replicas::send(Replica& replica, client::Write write) {
   const PartitionId partition = replica.partition;
+  CHECK(!replica.writing, "a replica has two writes in flight");
   replica.writing = true;
-  replica.written_over = {replica.order_modified, replica.report_modified};
+  replica.last_write_basis = {replica.order_modified, replica.report_modified};
   const auto sent = std::make_shared<const client::Write>(std::move(write));
   batcher_.add(sent, Instant::never(), [this, partition, sent](const Result<client::Written>& written) {
     if (!can_write()) return;
@@ -585,13 +610,13 @@ void Replicas::send(Replica& replica, client::Write write) {
     if (!written) uses_holders ? on_holders_error(written.error()) : on_write_error(written.error());
     Replica& writer = replicas_.at(partition);
     writer.writing = false;
-    // No watch shows a change of the holders. They have changed if they have refuted the write, or if they are the
-    // first condition, and so the subject, of a committed write.
+    // The holders are not watched, so their copy is dropped when the result shows a change: either the condition on the
+    // holders has failed, or a retirement, which has that condition first, has committed.
     if (written && sent->conditions[written->refused_by.value_or(0)].key == holders) {
       writer.holders.reset();
-      writer.written_over.reset();
+      writer.last_write_basis.reset();
     }
-    touch(partition);
+    mark_dirty(partition);
     retry_later(partition);
   });
 }
@@ -603,9 +628,9 @@ void Replicas::retry_later(PartitionId partition) {
   retry_.start(kRewriteAfter, [this] {
     for (const PartitionId each : std::exchange(retries_, {})) {
       if (!replicas_.contains(each)) continue;
-      replicas_.at(each).written_over.reset();
+      replicas_.at(each).last_write_basis.reset();
       replicas_.at(each).holders.reset();
-      touch(each);
+      mark_dirty(each);
     }
   });
 }

@@ -1,5 +1,16 @@
-// Replicas: the replicas of one registration of a participant. Follows their orders, takes their slots, runs their
-// transitions and reports their states (rule P1).
+// Replicas: the participant's side of a placement. Runs the state machine of each replica of one registration.
+//
+// The controller writes an *order*, a key with the state that a replica should have. This class watches the orders,
+// calls the program's handler for each *hop* (one transition, such as offline -> replica), and writes the reached state
+// to the replica's *report*. Events only update a Replica and mark it as dirty; examine() derives the next action.
+//
+// A state with a *bound*, such as the primary, needs a *slot*: a lock key under the participant's lease. The replica
+// *claims* (creates) the slot before it enters the state, and deletes the slot only after the program's *role* has
+// ended. Even a wrong order therefore makes no second primary (P1 of docs/reference/guarantees/placement.md).
+//
+// The *holders* are the participants that are recorded as having a partition's data. A *leftover* is a replica of a
+// lost registration that is not offline yet. States are numbered from the highest, so 0 is the primary, and the
+// *initial* state is offline. docs/internals/formats/placement.md lists the transactions.
 #pragma once
 
 #include <cstddef>
@@ -36,7 +47,7 @@ struct RoleGrant {
   client::Place place{};        // the slot or the order. Its create revision is the fencing token
 };
 
-// The order behind a hop upwards.
+// Describes the order for a hop towards a higher state, during which the program may have to copy the data.
 struct Ascent {
   Ticket ticket;
   std::shared_ptr<const Definition> definition;  // at the time of the registration
@@ -116,10 +127,11 @@ class Replicas {
     RoleGrant role;
     bool ended = false;
   };
-  struct Command {
+  struct ParsedOrder {
     StateId state = 0;
     Order order;
   };
+  // A call of the handler that has not returned.
   struct Running {
     StateId to = 0;
     Revision order = 0;
@@ -130,28 +142,28 @@ class Replicas {
   struct Replica {
     PartitionId partition = 0;
     // The keys, as far as the caches know them. A revision is 0 if the key does not exist.
-    std::optional<Command> command;  // none if the order is absent or unreadable
+    std::optional<ParsedOrder> ordered;  // none if the order is absent or unreadable
     Revision order_created = 0;
     Revision order_modified = 0;
-    std::optional<Report> stored;
+    std::optional<Report> stored_report;
     Revision report_modified = 0;
     std::optional<StoredHolders> holders;  // read after the present order, for a claim or a retirement
     bool reads_holders = false;
 
     StateId state = 0;
     std::optional<std::string> error;  // the state "error"; `state` is then the initial state
-    Revision acknowledged = 0;         // Report::order
+    Revision acknowledged = 0;         // the mod revision of the last order that was carried out or has failed
     RoleGrant role;                    // of the replica; the last one if it has ended
     bool has_role = false;
-    bool falls = false;       // the role of the replica has ended, so the replica goes offline before anything else
-    bool was_reset = false;   // has left the state "error" while it falls, and does not try again
-    size_t freeing = 0;       // slots whose deletion has no result yet
-    std::vector<Slot> slots;  // oldest first
+    bool must_go_offline = false;  // before the replica follows any order, for example after the loss of its role
+    bool was_reset = false;        // has used its one attempt to leave the error state on a forced way offline
+    size_t slots_deleting = 0;     // slots whose deletion has no result yet
+    std::vector<Slot> slots;       // oldest first
     std::optional<Running> running;
 
     bool writing = false;
-    std::optional<std::pair<Revision, Revision>> written_over;  // the order and the report of the last write
-    bool is_leftover = false;                                   // has an entry in the ledger
+    std::optional<std::pair<Revision, Revision>> last_write_basis;  // mod revisions of the order and the report
+    bool is_leftover = false;                                       // has an entry in the ledger
     bool dirty = false;
   };
   struct Goal {
@@ -159,14 +171,14 @@ class Replicas {
     Reason reason = Reason::Assigned;
   };
 
-  // Returns a cache that calls `on_change` and touch() for each key of a partition.
+  // Returns a cache that calls `on_change` and mark_dirty() for each key of a partition.
   client::Cache follow(const std::string& prefix, void (Replicas::*on_change)(PartitionId, const client::TableChange&));
   // Adds an offline replica if there is none.
   Replica& replica_of(PartitionId partition);
   void on_order(PartitionId partition, const client::TableChange& change);
   void on_report(PartitionId partition, const client::TableChange& change);
   // Makes the replica due for examine().
-  void touch(PartitionId partition);
+  void mark_dirty(PartitionId partition);
   // Examines a slice of the due replicas, forgets the ended ones, and starts handlers.
   void reconcile();
   // Derives the next actions of a replica from its present state.
@@ -194,7 +206,7 @@ class Replicas {
   bool lacks_slot(Replica& replica, StateId state) const;
   // Marks the order as answered when the replica can do no more for the order.
   void acknowledge(Replica& replica) const;
-  // Starts the handlers of due_, as far as the throttle allows.
+  // Starts the handlers of due_hops_, as far as the throttle allows.
   void start_hops();
   void start_hop(Replica& replica, Goal hop);
   // Asks the running handler to return, if the handler is overdue or its result is no longer needed.
@@ -254,11 +266,11 @@ class Replicas {
 
   std::map<PartitionId, Replica> replicas_;
   std::deque<PartitionId> dirty_;
-  std::set<std::pair<bool, PartitionId>> due_;  // need a handler; false sorts the changes of bounded states first
-  std::set<PartitionId> retries_;               // their last write has changed nothing so far
+  std::set<std::pair<bool, PartitionId>> due_hops_;  // need a handler; false sorts the changes of bounded states first
+  std::set<PartitionId> retries_;                    // for retry_later()
   std::optional<Reason> stepping_down_;
   bool leaving_ = false;
-  bool gave_up_ = false;
+  bool writes_disabled_ = false;
   bool holders_denied_ = false;  // the participant has no rights on the holders, so its claims ignore them
 
   client::Batcher batcher_;

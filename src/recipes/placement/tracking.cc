@@ -158,7 +158,7 @@ bool can_serve(const Member& member, const ReplicaKeys* replica, const Model& mo
   if (replica != nullptr && model.serves(replica->state)) return true;
   // Without a standby, a holder goes offline to make way for its successor, and must not be called back.
   if (!model.has_standby()) return false;
-  return member.standing() != Standing::Leaving;
+  return member.availability() != Availability::Leaving;
 }
 
 }  // namespace
@@ -179,7 +179,7 @@ std::string hindrance_of(const Holder& holder, const ParticipantTable& participa
   const MemberRef member = participants.find(holder.id);
   if (member == nullptr || member->live() == nullptr) return "is absent";
   if (!matches(holder, member->as_holder(), definition.strictness)) return "runs with another storage";
-  return member->standing() == Standing::Leaving ? "is stopping" : "has failed and needs a reset";
+  return member->availability() == Availability::Leaving ? "is stopping" : "has failed and needs a reset";
 }
 
 Supply supply_of(const Partition& partition, const std::optional<Holders>& holders,

@@ -1,4 +1,10 @@
 // The controller's knowledge of who has the data of a partition, from the partition's keys (rules P9 to P11). No I/O.
+//
+// A *holder* is a participant that is recorded as having the data. In a *strict* placement, the primary maintains that
+// record. In other placements, the controller infers the holders: a replica joins when it has come up while a holder
+// served, and leaves when it fails or is offline while others take writes. A start without any holder begins a new
+// *epoch*. A replica *claims* a *slot*, a lock key, before it becomes the primary.
+// The numbered rules are in docs/reference/guarantees/placement.md.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,8 @@
 // VersionAnswers: answers the controller's inquiries to one registration of a participant (rule P12).
+//
+// An *inquiry* is a key with which the controller asks for the version of a partition's data, so that it can promote
+// the replica with the newest data. The answer is written into the same key.
+// The numbered rules are in docs/reference/guarantees/placement.md.
 #pragma once
 
 #include <cstddef>

@@ -27,10 +27,9 @@ placement::LocatedHolder locate_holder(const placement::Board& board, const plac
 
 // Returns the empty text for a partition that does not wait.
 std::string waiting_text(const placement::Board& board, const placement::Partition& partition,
-                         const placement::Scene& scene) {
-  const std::optional<placement::Holders>& holders = scene.holders;
-  if (!scene.comparison.obstacle.empty() || !waits_for_holders(board, partition, scene))
-    return scene.comparison.obstacle;
+                         const placement::PartitionView& view) {
+  const std::optional<placement::Holders>& holders = view.holders;
+  if (!view.comparison.obstacle.empty() || !waits_for_holders(board, partition, view)) return view.comparison.obstacle;
   if (!holders) return "the record of its holders is missing or unreadable: put the value back, or accept the loss";
   std::vector<std::string> causes;
   causes.reserve(holders->current.size());
@@ -41,10 +40,10 @@ std::string waiting_text(const placement::Board& board, const placement::Partiti
                      board.definition().is_strict() ? "accept the loss of data" : "wait for the end of the delay");
 }
 
-std::string skipped_text(const placement::Scene& scene) {
-  if (!scene.holders || !scene.holders->versions) return {};
+std::string skipped_text(const placement::PartitionView& view) {
+  if (!view.holders || !view.holders->versions) return {};
   std::vector<std::string> ids;
-  for (const placement::SkippedHolder& each : scene.holders->versions->skipped) {
+  for (const placement::SkippedHolder& each : view.holders->versions->skipped) {
     if (!each.newer) ids.push_back(each.holder.id);
   }
   if (ids.empty()) return {};
@@ -74,12 +73,12 @@ struct PartitionProblem {
 
 DataStatus::Partition partition_data_status(const placement::Board& board, placement::PartitionId partition) {
   const placement::Board::Entry& entry = board.partitions()[partition];
-  const placement::Scene scene = board.scene_of(entry);
-  const placement::Holders record = scene.holders.value_or(placement::Holders{.epoch = 1});
+  const placement::PartitionView view = board.view_of(entry);
+  const placement::Holders record = view.holders.value_or(placement::Holders{.epoch = 1});
   std::vector<placement::LocatedHolder> located;
   located.reserve(record.current.size());
   for (const placement::Holder& holder : record.current) located.push_back(locate_holder(board, entry, holder));
-  return {.data = partition_data(record, located), .waiting = waiting_text(board, entry, scene)};
+  return {.data = partition_data(record, located), .waiting = waiting_text(board, entry, view)};
 }
 
 DataSummary summarize_data(const placement::Board& board) {
@@ -90,9 +89,9 @@ DataSummary summarize_data(const placement::Board& board) {
   PartitionProblem unreadable{"gets no version from"};
   for (placement::PartitionId partition = 0; partition < board.partitions().size(); ++partition) {
     const placement::Board::Entry& entry = board.partitions()[partition];
-    const placement::Scene scene = board.scene_of(entry);
-    waiting.add(partition, waiting_text(board, entry, scene));
-    skipping.add(partition, skipped_text(scene));
+    const placement::PartitionView view = board.view_of(entry);
+    waiting.add(partition, waiting_text(board, entry, view));
+    skipping.add(partition, skipped_text(view));
     std::string error;
     for (const placement::InquiryKey& key : entry.inquiries) {
       if (!key.inquiry.error.empty()) error = key.member->id + ": " + key.inquiry.error;

@@ -1,3 +1,6 @@
+// DataVersions: the operator's calls for a placement that promotes the replica with the newest data
+// (recipes/placement/comparison.h). A *holder* is a participant that has a partition's data, and a *skipped* holder was
+// absent when a timeout promoted another holder. A *survey* is a snapshot of all keys of the placement.
 #include "witan/data_versions.h"
 
 #include <algorithm>
@@ -32,9 +35,9 @@ Result<> DataVersions::disable() const {
   const auto survey = TRY(access.survey());
   const placement::Board& board = survey->board();
   for (size_t partition = 0; partition < board.partitions().size(); ++partition) {
-    const placement::Scene scene = board.scene_of(board.partitions()[partition]);
-    if (!scene.holders || !scene.holders->versions) continue;
-    if (scene.comparison.state == placement::Comparison::State::Done && scene.holders->versions->skipped.empty())
+    const placement::PartitionView view = board.view_of(board.partitions()[partition]);
+    if (!view.holders || !view.holders->versions) continue;
+    if (view.comparison.state == placement::Comparison::State::Done && view.holders->versions->skipped.empty())
       continue;
     return fail(Code::Refused, fmt::format("nothing was changed, because the holders of partition {} have yet to be "
                                            "compared: bring them back, or give them up",
@@ -53,7 +56,7 @@ Result<VersionStatus> DataVersions::status() const {
   const placement::Extensions& extensions = board.definition().extensions;
   VersionStatus made{.enabled = extensions.compares_versions, .timeout = extensions.holder_timeout};
   for (size_t partition = 0; partition < board.partitions().size(); ++partition) {
-    const std::optional<placement::Holders> holders = board.scene_of(board.partitions()[partition]).holders;
+    const std::optional<placement::Holders> holders = board.view_of(board.partitions()[partition]).holders;
     if (!holders || !holders->versions) continue;
     made.timeouts += std::min(holders->versions->timeouts, INT64_MAX - made.timeouts);
     for (const auto& [holder, base, newer] : holders->versions->skipped) {

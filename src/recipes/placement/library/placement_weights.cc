@@ -1,3 +1,5 @@
+// PlacementWeights: the operator's calls for partitions of unequal size. A *dimension* is a resource such as disk
+// space, in which each partition has a weight and each participant a capacity.
 #include "witan/placement_weights.h"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// Router: finds the participant that serves a key, from a watched table of routes, and calls it through a Messenger.
+// call() goes to the partition of one key. scatter() groups many keys by partition, and calls each partition.
 #include "witan/router.h"
 
 #include <utility>

@@ -15,6 +15,7 @@
 namespace witan::library {
 namespace {
 
+// Further bad keys are only counted, so that the status stays readable.
 constexpr size_t kMostSurveyProblems = 20;
 
 Result<client::RangeResponse> read_range(Engine& engine, client::RangeRequest request) {
@@ -29,22 +30,23 @@ std::vector<std::string> ids_of(const placement::Members& members) {
   return ids;
 }
 
+// Lists the replicas of running participants, the highest state first.
 PlacementStatus::Partition partition_status(const placement::Partition& partition, const placement::Model& model) {
   std::vector<const placement::ReplicaKeys*> replicas;
   for (const placement::ReplicaKeys& replica : partition.replicas) {
     if (replica.is_current()) replicas.push_back(&replica);
   }
   std::ranges::sort(replicas, {}, [](const auto* each) { return std::tie(each->state, each->member->id); });
-  PlacementStatus::Partition made{.replicas = {}, .preference = ids_of(partition.preference)};
+  PlacementStatus::Partition result{.replicas = {}, .preference = ids_of(partition.preference)};
   for (const placement::ReplicaKeys* each : replicas) {
-    made.replicas.push_back(
+    result.replicas.push_back(
         {.participant = each->member->id,
          .state = each->error.empty() ? model.name(each->state) : std::string(placement::kErrorName),
          .next = each->is_pending() ? model.name(each->ordered.value_or(model.initial())) : "",
          .fencing_token = each->token,
          .error = each->error});
   }
-  return made;
+  return result;
 }
 
 PlacementStatus::Member member_status(const placement::Member& member) {
@@ -107,8 +109,9 @@ Result<std::unique_ptr<PlacementSurvey>> PlacementSurvey::take(const std::shared
     more = page.more;
     for (client::KeyValue& kv : page.kvs) survey->add(std::move(kv));
   }
-  if (survey->more_problems_ > 0)
-    survey->problems_.push_back(fmt::format("and {} more such keys", survey->more_problems_));
+  if (survey->omitted_problems_ > 0)
+    survey->problems_.push_back(fmt::format("and {} more such keys", survey->omitted_problems_));
+  // Any time will do, because a new board starts all delays at its first review.
   survey->records_are_current_ = survey->board_.review(Instant()).empty();
   survey->board_.settle(SIZE_MAX);
   return survey;
@@ -118,22 +121,24 @@ void PlacementSurvey::add(client::KeyValue kv) {
   using Kind = placement::ParsedKey::Kind;
   const client::Event put{.kv = std::move(kv), .prev_kv = {}};
   const Kind kind = keys_.parse(put.kv.key).kind;
-  if (const Result<> read = board_.apply(put); !read) note(put.kv.key, "is ignored: " + read.error().message);
+  if (const Result<> read = board_.apply(put); !read)
+    add_key_problem(put.kv.key, "is ignored: " + read.error().message);
   if (put.kv.lease == 0 && (kind == Kind::Live || kind == Kind::Slot || kind == Kind::Controller)) {
-    note(put.kv.key, "has no lease, so it outlives its program: delete it");
+    add_key_problem(put.kv.key, "has no lease, so it outlives its program: delete it");
   }
   if (kind != Kind::Controller) return;
   const auto record =
       placement::decode<placement::ControllerRecord>(put.kv.value).value_or(placement::ControllerRecord{"?"});
   if (!record.knows_extensions) old_controllers_.push_back(record.name);
+  // The candidate with the oldest key leads.
   if (controller_ && controller_created_ < put.kv.create_revision) return;
   controller_ = record;
   controller_created_ = put.kv.create_revision;
 }
 
-void PlacementSurvey::note(const std::string& key, const std::string& problem) {
+void PlacementSurvey::add_key_problem(const std::string& key, const std::string& problem) {
   if (problems_.size() == kMostSurveyProblems) {
-    ++more_problems_;
+    ++omitted_problems_;
     return;
   }
   problems_.push_back(fmt::format("the key {} {}", placement::shortened(key), problem));
@@ -200,6 +205,20 @@ void PlacementSurvey::add_capacity_problem(std::vector<std::string>& problems) c
   }
 }
 
+bool PlacementSurvey::controller_is_done() const {
+  if (!board_.is_idle()) return false;
+  // A survey cannot run a program's own planner, so it relies on the controller's flag. The flag may be outdated while
+  // the controller has not recorded a change of the participants.
+  const bool reports_idle = controller_ && controller_->idle;
+  if (stored_.definition.own_planner && !(reports_idle && records_are_current_)) return false;
+  // With weights, the rest of the controller's plan can be within the tolerance, so a new plan would miss that rest.
+  if (stored_.definition.extensions.has_weights() && controller_ && !reports_idle) return false;
+  // A finished copy survives the loss of its source only when the controller has recorded the copy.
+  const bool records_holders = controller_ && controller_->tracks_holders;
+  return !records_holders || std::ranges::none_of(board_.partitions(), &placement::Board::Entry::holders_due);
+}
+
+// Plans as the controller would. The placement is *settled* if that plan leaves nothing to do.
 PlacementStatus PlacementSurvey::status() {
   const placement::Definition& definition = stored_.definition;
   PlacementStatus status{
@@ -210,16 +229,8 @@ PlacementStatus PlacementSurvey::status() {
       definition.own_planner ? placement::Plan{.layout = job.input.present} : placement::plan(job.input);
   board_.set_plan(job, plan.layout);
   board_.settle(SIZE_MAX);
-  status.settled =
-      board_.is_idle() && (!definition.own_planner || (controller_ && controller_->idle && records_are_current_));
-  if (definition.extensions.has_weights() && controller_ && !controller_->idle) status.settled = false;
-  // A finished copy survives the loss of its source only when the controller has recorded the copy.
-  const bool records_holders = controller_ && controller_->tracks_holders;
-  if (records_holders && std::ranges::any_of(board_.partitions(), &placement::Board::Entry::holders_due)) {
-    status.settled = false;
-  }
   DataSummary data = summarize_data(board_);
-  if (data.awaits_answers) status.settled = false;
+  status.settled = controller_is_done() && !data.awaits_answers;
   status.problems = std::move(data.problems);
   std::ranges::move(unfit_programs(definition.extensions), std::back_inserter(status.problems));
   if (controller_) status.controller = controller_->name;
@@ -236,6 +247,8 @@ PlacementStatus PlacementSurvey::status() {
   return status;
 }
 
+// Pairs each preferred participant that is no owner yet with an owner that is not preferred. A move without such a
+// source adds a replica. A change of the primary is a move of its own.
 void PlacementSurvey::add_preference_moves(std::vector<PlacementPlan::Move>& moves) const {
   for (size_t i = 0; i < board_.partitions().size(); ++i) {
     const placement::Board::Entry& entry = board_.partitions()[i];
@@ -267,24 +280,25 @@ Result<PlacementPlan> PlacementSurvey::plan(const PlanQuery& query) {
   }
   for (const std::string& id : query.without) {
     TRY(member(id));
+    // The planner then treats the participant as gone.
     board_.participants().get(id)->counted = false;
   }
   const placement::PlanJob job = job_for(definition);
   const placement::Plan next = placement::plan(job.input);
-  PlacementPlan made{.frozen = board_.participants().reason_to_freeze(definition)};
+  PlacementPlan result{.frozen = board_.participants().reason_to_freeze(definition)};
   const auto id_of = [&](std::optional<placement::HostIndex> host) { return host ? job.input.hosts[*host].id : ""; };
   for (placement::Move& move : placement::moves_to(job.input, next.layout)) {
-    made.moves.push_back({static_cast<int>(job.rows[move.partition]), move.primary, id_of(move.from), id_of(move.to),
-                          std::move(move.why)});
+    result.moves.push_back({static_cast<int>(job.rows[move.partition]), move.primary, id_of(move.from), id_of(move.to),
+                            std::move(move.why)});
   }
-  add_preference_moves(made.moves);
-  std::ranges::sort(made.moves, {}, [](const PlacementPlan::Move& each) {
+  add_preference_moves(result.moves);
+  std::ranges::sort(result.moves, {}, [](const PlacementPlan::Move& each) {
     return std::tie(each.partition, each.primary, each.from, each.to);
   });
-  if (!next.problem.empty()) made.problems.push_back(next.problem);
-  add_preference_problem(made.problems);
-  add_capacity_problem(made.problems);
-  return made;
+  if (!next.problem.empty()) result.problems.push_back(next.problem);
+  add_preference_problem(result.problems);
+  add_capacity_problem(result.problems);
+  return result;
 }
 
 }  // namespace witan::library

@@ -1,4 +1,8 @@
 // The balancer: brings each host within its quota, at the least cost.
+//
+// A *row* is a partition, and a *cell* is one of its replicas, or its primary. A *quota* is the range for the number of
+// cells of a host. A host with an *offer* for a row takes a cell at the offer's cost, and any other host is an
+// *outsider* (assignment.h). A row is *legal* if its hosts differ and keep the bounds of each zone.
 #pragma once
 
 #include <vector>

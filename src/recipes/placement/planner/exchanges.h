@@ -1,4 +1,9 @@
 // Exchanges: enumerates the edges of the graph that the balancer searches.
+//
+// The balancer is a minimum-cost flow whose nodes are the hosts (balancer.cc). A *row* is a partition, and a *cell* is
+// one of its replicas. An edge, or *exchange*, moves one cell to another host. A host with an *offer* for the row takes
+// the cell at the offer's cost, and any other host is an *outsider*. The *prices* are the node potentials of the flow,
+// and the *levels* are the distances of Dinic's algorithm. The search *closes* a host that it must not reach again.
 #pragma once
 
 #include <array>

@@ -1,4 +1,7 @@
 // Evens the utilisation of the hosts of a Packing with few moves.
+//
+// The search is local, and minimises the *strain*: the sum of a high power of the used share of each capacity, which
+// the fullest hosts dominate (packing.h). A *row* is a partition.
 #pragma once
 
 #include <cstdint>

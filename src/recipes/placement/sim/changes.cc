@@ -81,7 +81,7 @@ std::optional<stored::Change> stored_change(const RecordedPlacement& recorded, c
   switch (key.kind) {
     case Kind::Definition: return stored_definition(record_after<placement::Definition>(change));
     case Kind::Order:
-    case Kind::Report: return stored_replica(recorded.scene.definition.model, key, change);
+    case Kind::Report: return stored_replica(recorded.parameters.definition.model, key, change);
     case Kind::Live: return stored_registration(std::string(key.id), created, change);
     case Kind::Drain: return stored::Drain{std::string(key.id), exists};
     case Kind::Controller: return stored::Candidate{created, exists};

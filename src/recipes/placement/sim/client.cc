@@ -22,14 +22,14 @@ class PlacementClient final : public Workload {
   PlacementClient(Context context, MachineId machine, int number, History& history, Rng rng)
       : Workload(context, machine, fmt::format("p{}", number), history, rng),
         recorded_(history.recipe_as<RecordedPlacement>()), position_(recorded_.processes++) {
-    if (position_ == 0) recorded_.begin(context.scheduler, draw_scene(rng_));
-    const PlacementScene& scene = recorded_.scene;
+    if (position_ == 0) recorded_.begin(context.scheduler, draw_parameters(rng_));
+    const PlacementParameters& parameters = recorded_.parameters;
     participates_ = position_ >= 2;
     if (!participates_) return;
-    if (scene.zones > 0) profile_.zone = fmt::format("z{}", rng_.below(scene.zones));
-    profile_.weight = rng_.between(1, scene.most_weight);
+    if (parameters.zones > 0) profile_.zone = fmt::format("z{}", rng_.below(parameters.zones));
+    profile_.weight = rng_.between(1, parameters.most_weight);
     recorded_.hosts.push_back({.id = name_, .zone = profile_.zone, .weight = static_cast<uint32_t>(profile_.weight)});
-    const std::vector<placement::Dimension>& dimensions = scene.definition.extensions.dimensions;
+    const std::vector<placement::Dimension>& dimensions = parameters.definition.extensions.dimensions;
     if (!dimensions.empty()) profile_.capacities[dimensions[0].name] = dimensions[0].capacity * profile_.weight;
     recorded_.hosts.back().capacities = capacities_of(profile_.capacities, dimensions);
   }
@@ -46,7 +46,8 @@ class PlacementClient final : public Workload {
       if (history_.program_user) api_->set_user(*history_.program_user);
       operator_.emplace(*api_, recorded_, rng_.fork("operator"));
     }
-    if (participates_ || recorded_.scene.controllers != PlacementScene::Controllers::Participants) supervise();
+    if (participates_ || recorded_.parameters.controllers != PlacementParameters::Controllers::Participants)
+      supervise();
   }
 
   void stop() override { recorded_.calm = true; }
@@ -61,7 +62,7 @@ class PlacementClient final : public Workload {
 
   void supervise() {
     if (recorded_.phase == Phase::Ended) return session_.reset();
-    const bool disturbs = !recorded_.calm && rng_.chance(recorded_.scene.restarts, 1000);
+    const bool disturbs = !recorded_.calm && rng_.chance(recorded_.parameters.restarts, 1000);
     const bool lost_power = participates_ && power_failures_ != recorded_.power_failures && !recorded_.calm;
     power_failures_ = recorded_.power_failures;
     if (gets_old_disks() && program_ && rng_.chance(1, 10)) old_disk_ = recorded_.disks.at(name_);
@@ -96,7 +97,7 @@ class PlacementClient final : public Workload {
     returns_ = now() + milliseconds(rng_.between(0, rng_.chance(1, 2) ? 500 : 8000));
   }
 
-  bool gets_old_disks() const { return position_ == 2 && recorded_.scene.old_disks > 0 && !recorded_.calm; }
+  bool gets_old_disks() const { return position_ == 2 && recorded_.parameters.old_disks > 0 && !recorded_.calm; }
 
   // The fencing tokens stay. The primaries of this world write long after the end of their roles, and no placement can
   // stop such a write at a disk that has forgotten the later primary.
@@ -111,13 +112,13 @@ class PlacementClient final : public Workload {
   // Keeps the participant's disk, or replaces the disk by an empty one or by an older copy.
   void mount_disk() {
     ShardDisk& disk = recorded_.disks[name_];
-    const bool is_lost = !disk.identity.empty() && !recorded_.calm && rng_.chance(recorded_.scene.lost_disks, 100);
+    const bool is_lost = !disk.identity.empty() && !recorded_.calm && rng_.chance(recorded_.parameters.lost_disks, 100);
     if (is_lost) ++recorded_.counts["fault: placement disk lost"];
     if (is_lost || disk.identity.empty()) {
       disk = {.identity = fmt::format("@{}", ++recorded_.counts["placement: disks"])};
     }
     const bool has_old_copy = gets_old_disks() && old_disk_.identity == disk.identity;
-    if (has_old_copy && rng_.chance(recorded_.scene.old_disks, 100)) put_back_old_copy(disk);
+    if (has_old_copy && rng_.chance(recorded_.parameters.old_disks, 100)) put_back_old_copy(disk);
     profile_.storage = disk.identity;
   }
 
@@ -132,9 +133,10 @@ class PlacementClient final : public Workload {
     mount_disk();
     placement::ParticipantOptions options{
         .id = name_, .profile = profile_, .hand_over = milliseconds(rng_.chance(1, 4) ? 100 : 3000)};
-    if (recorded_.scene.controllers != PlacementScene::Controllers::Alone) options.controller = {.name = name_};
+    if (recorded_.parameters.controllers != PlacementParameters::Controllers::Alone)
+      options.controller = {.name = name_};
     program_ = std::make_unique<SimulatedParticipant>(std::move(surroundings), std::move(options));
-    if (recorded_.calm || recorded_.scene.restarts == 0 || !rng_.chance(1, 6)) return;
+    if (recorded_.calm || recorded_.parameters.restarts == 0 || !rng_.chance(1, 6)) return;
     ++recorded_.counts["fault: placement participant stops while it joins"];
     later(Duration::zero(), milliseconds(10), [this] { program_ ? program_->stop() : void(); });
   }

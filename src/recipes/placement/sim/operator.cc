@@ -31,39 +31,39 @@ void PlacementOperator::read() {
     if (!response) return;
     Snapshot keys;
     for (const client::KeyValue& kv : response->kvs) keys.emplace(kv.key, kv);
-    if (!keys.contains(recorded_.keys.definition())) return define(keys, recorded_.scene.definition);
+    if (!keys.contains(recorded_.keys.definition())) return define(keys, recorded_.parameters.definition);
     recorded_.created = true;
     recorded_.calm ? repair(keys) : act(keys);
-    if (recorded_.scene.definition.is_strict()) accept_losses(keys, response->header.revision);
+    if (recorded_.parameters.definition.is_strict()) accept_losses(keys, response->header.revision);
   };
   api_.range({.key = all, .range_end = client::prefix_end(all)}, kPlacementCallTimeout, guard_.wrap(on_read));
 }
 
 void PlacementOperator::act(const Snapshot& keys) {
-  const PlacementScene& scene = recorded_.scene;
-  if (scene.power_failures > 0 && rng_.chance(scene.power_failures, 100)) {
+  const PlacementParameters& parameters = recorded_.parameters;
+  if (parameters.power_failures > 0 && rng_.chance(parameters.power_failures, 100)) {
     recorded_.power_failures = ++recorded_.counts["fault: placement power failure"];
   }
-  if (scene.definition.extensions.has_weights() && rng_.chance(1, 3)) {
+  if (parameters.definition.extensions.has_weights() && rng_.chance(1, 3)) {
     weigh(keys, static_cast<placement::PartitionId>(rng_.below(recorded_.data.size())));
   }
-  if (scene.has_rogue) give_rogue_order(keys);
-  if (rng_.chance(scene.deposals, 100)) depose(keys);
+  if (parameters.has_rogue) give_rogue_order(keys);
+  if (rng_.chance(parameters.deposals, 100)) depose(keys);
   if (rng_.chance(1, 3)) reset(keys);
   const std::string& id = any_id();
   const bool is_drained = keys.contains(recorded_.keys.drain(id));
-  if (rng_.chance(scene.drains, 100)) {
+  if (rng_.chance(parameters.drains, 100)) {
     drain(id);
     if (rng_.chance(1, 3)) drain(any_id());
   } else if (is_drained && rng_.chance(1, 2)) {
     enable(keys, id);
   }
   auto definition = placement::decode<placement::Definition>(keys.at(recorded_.keys.definition()).value).value();
-  if (!rng_.chance(definition.maintenance ? 15 : scene.changes, 100)) return;
+  if (!rng_.chance(definition.maintenance ? 15 : parameters.changes, 100)) return;
   if (definition.maintenance || rng_.chance(1, 2)) {
     definition.maintenance = !definition.maintenance;
   } else {
-    draw_replicas(scene, definition, rng_);
+    draw_replicas(parameters, definition, rng_);
   }
   define(keys, definition);
 }
@@ -116,7 +116,7 @@ void PlacementOperator::enable(const Snapshot& keys, const std::string& id) {
 }
 
 void PlacementOperator::reset(const Snapshot& keys) {
-  const placement::Model& model = recorded_.scene.definition.model;
+  const placement::Model& model = recorded_.parameters.definition.model;
   for (const auto& [key, kv] : keys) {
     if (!key.starts_with(recorded_.keys.reports())) continue;
     if (placement::decode<placement::Report>(kv.value).value().state != placement::kErrorName) continue;
@@ -133,22 +133,22 @@ void PlacementOperator::weigh(const Snapshot& keys, placement::PartitionId parti
   commit(std::move(write), "placement: weights changed");
 }
 
-bool PlacementOperator::needs_operator(const placement::Scene& scene) const {
+bool PlacementOperator::needs_operator(const placement::PartitionView& view) const {
   const auto has_disk = [this](const placement::Holder& each) {
     return recorded_.disks.at(each.id).identity == each.storage;
   };
-  const placement::Holders& holders = scene.holders.value();
+  const placement::Holders& holders = view.holders.value();
   if (!holders.versions) return std::ranges::none_of(holders.current, has_disk);
-  if (scene.comparison.state == placement::Comparison::State::Stopped) return true;
+  if (view.comparison.state == placement::Comparison::State::Stopped) return true;
   // The old copy of a disk can lack a write that no other holder has got, but that has won the last comparison.
-  if (scene.comparison.state == placement::Comparison::State::Waiting &&
-      scene.comparison.available.size() == holders.current.size())
+  if (view.comparison.state == placement::Comparison::State::Waiting &&
+      view.comparison.available.size() == holders.current.size())
     return true;
   return !std::ranges::all_of(holders.current, has_disk);
 }
 
 void PlacementOperator::accept_losses(const Snapshot& keys, placement::Revision revision) {
-  placement::Board board(recorded_.keys, recorded_.scene.definition);
+  placement::Board board(recorded_.keys, recorded_.parameters.definition);
   for (const auto& [key, kv] : keys) {
     // The board rejects some orders of the rogue controller.
     [[maybe_unused]] const Result<> applied = board.apply({.kv = kv, .prev_kv = {}});
@@ -161,9 +161,9 @@ void PlacementOperator::accept_losses(const Snapshot& keys, placement::Revision 
     std::optional<client::TxnRequest> request = loss_acceptance(board, recorded_.keys, partition, revision);
     if (!request) continue;
     const bool is_impatient = !recorded_.calm && rng_.chance(1, 100);
-    const placement::Scene scene = board.scene_of(board.partitions()[partition]);
-    if (!is_impatient && !needs_operator(scene)) continue;
-    if (scene.comparison.state == placement::Comparison::State::Stopped) {
+    const placement::PartitionView view = board.view_of(board.partitions()[partition]);
+    if (!is_impatient && !needs_operator(view)) continue;
+    if (view.comparison.state == placement::Comparison::State::Stopped) {
       ++recorded_.counts["path: placement stopped for newer data"];
       auto other_choice = return_to_holder(board, recorded_.keys, partition, any_id());
       if (other_choice) request = std::move(other_choice);
@@ -187,7 +187,7 @@ void PlacementOperator::depose(const Snapshot& keys) {
 }
 
 void PlacementOperator::give_rogue_order(const Snapshot& keys) {
-  const placement::Model& model = recorded_.scene.definition.model;
+  const placement::Model& model = recorded_.parameters.definition.model;
   std::vector<const client::KeyValue*> reports;
   for (const auto& [key, kv] : keys) {
     if (key.starts_with(recorded_.keys.reports())) reports.push_back(&kv);

@@ -13,7 +13,7 @@
 #include "foundation/base/guard.h"
 #include "foundation/base/rng.h"
 #include "recipes/placement/drain.h"
-#include "recipes/placement/scene.h"
+#include "recipes/placement/partition_view.h"
 #include "recipes/placement/sim/recorded.h"
 
 namespace witan::sim {
@@ -37,7 +37,7 @@ class PlacementOperator {
   // Gives up holders where needs_operator(), and rarely those of another partition that waits.
   void accept_losses(const Snapshot& keys, placement::Revision revision);
   // Whether the partition cannot continue without an operator.
-  bool needs_operator(const placement::Scene& scene) const;
+  bool needs_operator(const placement::PartitionView& view) const;
   // Changes the weights of a partition. Some weights fit nowhere until the faults end.
   void weigh(const Snapshot& keys, placement::PartitionId partition);
   void depose(const Snapshot& keys);

@@ -35,7 +35,7 @@ placement::ControllerHandlers PlacementProgram::controller_handlers() {
     recorded_.plans_until = std::max(recorded_.plans_until, recorded_.now() + most);
     after(most, [this, crash, input = std::move(input), done = std::move(done)]() mutable {
       // The steps of a plan take a few round trips, or the time of some handlers.
-      if (rng_.chance(recorded_.scene.controller_crashes, 100)) {
+      if (rng_.chance(recorded_.parameters.controller_crashes, 100)) {
         after(milliseconds(rng_.chance(1, 2) ? 20 : 400), crash);
       }
       done(placement::plan(input));
@@ -67,7 +67,8 @@ SimulatedParticipant::SimulatedParticipant(Surroundings surroundings, placement:
     : PlacementProgram(std::move(surroundings)),
       name_(fmt::format("{}#{}", options.id, ++recorded_.counts["placement: participants started"])),
       participant_(session_, recorded_.keys, std::move(options), handlers()) {
-  if (recorded_.scene.definition.is_strict()) shards_.emplace(session_.api(), recorded_, process_, Rng(rng_.next()));
+  if (recorded_.parameters.definition.is_strict())
+    shards_.emplace(session_.api(), recorded_, process_, Rng(rng_.next()));
 }
 
 SimulatedParticipant::~SimulatedParticipant() {
@@ -91,10 +92,10 @@ placement::Participant::Handlers SimulatedParticipant::handlers() {
 }
 
 placement::VersionReader SimulatedParticipant::version_reader() {
-  if (!recorded_.scene.definition.extensions.compares_versions) return nullptr;
+  if (!recorded_.parameters.definition.extensions.compares_versions) return nullptr;
   return [this](placement::PartitionId partition, Function<void(Result<placement::Version>)> done) {
     ++recorded_.counts["placement: versions read"];
-    const auto is_bad = [this] { return !recorded_.calm && rng_.chance(recorded_.scene.bad_handlers, 200); };
+    const auto is_bad = [this] { return !recorded_.calm && rng_.chance(recorded_.parameters.bad_handlers, 200); };
     Result<placement::Version> version = recorded_.disks.at(process_).files[partition].version;
     if (is_bad()) version = fail(Code::Io, "no luck");
     after(milliseconds(is_bad() ? 9000 : 10), [version, done = std::move(done)]() mutable { done(version); });
@@ -102,7 +103,7 @@ placement::VersionReader SimulatedParticipant::version_reader() {
 }
 
 void SimulatedParticipant::on_role(const placement::RoleGrant& role) {
-  if (rng_.chance(recorded_.scene.releases, 100)) {
+  if (rng_.chance(recorded_.parameters.releases, 100)) {
     after(seconds(2), [this, role, incarnation = participant_.incarnation()] {
       if (recorded_.calm) return;
       ++recorded_.counts["fault: placement role released"];
@@ -139,17 +140,17 @@ void SimulatedParticipant::on_hop(const placement::Hop& hop) {
   ++recorded_.counts[fmt::format("placement: transitions, {}", placement::reason_name(hop.reason))];
   const size_t index = recorded_.told.hops.size();
   recorded_.told.hops.push_back({name_, hop.partition, hop.from, hop.to, hop.role.bounded_state, recorded_.now()});
-  const bool hangs = !recorded_.calm && rng_.chance(recorded_.scene.bad_handlers, 200);
-  const Duration most = hangs ? seconds(6) : recorded_.calm ? milliseconds(5) : recorded_.scene.handler_time;
+  const bool hangs = !recorded_.calm && rng_.chance(recorded_.parameters.bad_handlers, 200);
+  const Duration most = hangs ? seconds(6) : recorded_.calm ? milliseconds(5) : recorded_.parameters.handler_time;
   if (shards_) shards_->begin(hop);
   after(most, [this, hop, index, began = session_.api().loop().now()] { finish(hop, index, began); });
 }
 
 void SimulatedParticipant::finish(const placement::Hop& hop, size_t index, Instant began) {
   using enum verify::PlacementHop::Outcome;
-  const bool fails = !recorded_.calm && rng_.chance(recorded_.scene.bad_handlers, 200);
+  const bool fails = !recorded_.calm && rng_.chance(recorded_.parameters.bad_handlers, 200);
   // The participant starts its timer a moment before or after the handler.
-  const bool late = session_.api().loop().now() - began > recorded_.scene.definition.transition_timeout * 9 / 10;
+  const bool late = session_.api().loop().now() - began > recorded_.parameters.definition.transition_timeout * 9 / 10;
   if (fails) ++recorded_.counts["fault: placement handler fails"];
   if (late) ++recorded_.counts["path: placement handler outlived its timeout"];
   verify::PlacementHop& told = recorded_.told.hops[index];

@@ -19,12 +19,12 @@ std::vector<verify::KeyVersion> placement_keys(const placement::Keys& keys, cons
 
 }  // namespace
 
-void RecordedPlacement::begin(const Scheduler& scheduler, PlacementScene drawn) {
+void RecordedPlacement::begin(const Scheduler& scheduler, PlacementParameters drawn) {
   scheduler_ = &scheduler;
-  scene = std::move(drawn);
-  store_.emplace(scene.definition.partitions);
-  data.resize(static_cast<size_t>(scene.definition.partitions));
-  const placement::Model& model = scene.definition.model;
+  parameters = std::move(drawn);
+  store_.emplace(parameters.definition.partitions);
+  data.resize(static_cast<size_t>(parameters.definition.partitions));
+  const placement::Model& model = parameters.definition.model;
   for (const placement::ModelState& state : model.states()) {
     if (state.bound > 0) told.bounds.emplace(state.name, state.bound);
   }
@@ -75,7 +75,7 @@ std::string RecordedPlacement::unconverged(const verify::Truth& truth) const {
   // A controller carries out its last plan until the next one arrives, so the placement can converge twice.
   if (now() < plans_until + kFirstStep) return "a controller plans";
   size_t registrations = 0;
-  bool is_idle = !scene.definition.extensions.has_weights();
+  bool is_idle = !parameters.definition.extensions.has_weights();
   for (const verify::KeyVersion& kv : placement_keys(keys, truth)) {
     const auto holds = [&](const auto& program) { return program.second->holds(kv.version.lease); };
     if (kv.version.lease != 0 && std::ranges::none_of(programs, holds)) return kv.key + " belongs to no program";
@@ -105,8 +105,8 @@ bool RecordedPlacement::is_planned(const verify::Truth& truth) const {
   const std::vector<std::vector<std::string>>& owners = store_->owners();
   const size_t replicas = store_->replicas();
   placement::PlanInput input{.replicas = replicas,
-                             .has_primary = scene.definition.model.has_primary(),
-                             .bounds = scene.definition.model.bounds(),
+                             .has_primary = parameters.definition.model.has_primary(),
+                             .bounds = parameters.definition.model.bounds(),
                              .hosts = hosts,
                              .present = {owners.size(), replicas}};
   for (size_t partition = 0; partition < owners.size(); ++partition) {
@@ -115,7 +115,7 @@ bool RecordedPlacement::is_planned(const verify::Truth& truth) const {
       input.present.add(partition, static_cast<placement::HostIndex>(host - hosts.begin()));
     }
   }
-  const placement::Extensions& extensions = scene.definition.extensions;
+  const placement::Extensions& extensions = parameters.definition.extensions;
   input.dimensions = extensions.dimensions;
   input.tolerance_percent = extensions.tolerance_percent;
   input.weights.resize(owners.size(), {.amounts = weights_of({}, input.dimensions)});

@@ -14,7 +14,7 @@
 #include "recipes/placement/keys.h"
 #include "recipes/placement/planner/planner.h"
 #include "recipes/placement/replicas.h"
-#include "recipes/placement/sim/scene.h"
+#include "recipes/placement/sim/parameters.h"
 #include "recipes/placement/verify/data.h"
 #include "recipes/placement/verify/programs.h"
 #include "recipes/placement/verify/store.h"
@@ -43,7 +43,7 @@ class RecordedPlacement final : public RecipeHistory {
   static constexpr int64_t kImpossibleWeight = 9999;  // above each capacity
 
   // Must be called first. `scheduler` must outlive this object.
-  void begin(const Scheduler& scheduler, PlacementScene drawn);
+  void begin(const Scheduler& scheduler, PlacementParameters drawn);
   Instant now() const { return scheduler_->now(); }  // the world's time
 
   // Records a valid role of a state with a bound, and returns its number for end_role(). `session` must exist until
@@ -60,7 +60,7 @@ class RecordedPlacement final : public RecipeHistory {
   const placement::Keys keys{"library/placement"};
   // A write that is fenced by a role puts the fencing token into the key that its slot 0 has here.
   const placement::Keys effects{"library/effects"};
-  PlacementScene scene;
+  PlacementParameters parameters;
   std::vector<placement::Host> hosts;  // the participants, by id
   size_t processes = 0;
   std::map<std::string, const client::Session*> programs;  // that run now, by process

@@ -25,7 +25,7 @@ placement::PartitionQuery Shards::query(placement::PartitionId partition) const 
   return {recorded_.keys, partition, kShardCallTimeout};
 }
 
-bool Shards::loses_message() { return !recorded_.calm && rng_.chance(recorded_.scene.lost_messages, 100); }
+bool Shards::loses_message() { return !recorded_.calm && rng_.chance(recorded_.parameters.lost_messages, 100); }
 
 // ---- Transitions --------------------------------------------------------------------------------
 
@@ -75,6 +75,7 @@ void Shards::work() {
   }
 }
 
+// The receiver rejects a primary with an older fencing token than the highest that the receiver has seen.
 bool Shards::send(const Primary& primary, const placement::Holder& to) {
   const auto found = recorded_.shards.find(to.id);
   if (found == recorded_.shards.end() || loses_message()) return false;
@@ -114,6 +115,7 @@ void Shards::write(Primary& primary) {
   acknowledge(primary, number, std::move(lacking));
 }
 
+// A write is acknowledged only when every holder has it, so the holders that lack the write are removed first.
 void Shards::acknowledge(Primary& primary, uint64_t number, std::vector<std::string> lacking) {
   if (lacking.empty()) {
     ++recorded_.counts["placement: writes acknowledged"];

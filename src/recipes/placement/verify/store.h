@@ -1,4 +1,10 @@
-// PlacementStore: replays the committed history of one placement, and checks each revision. The rules:
+// PlacementStore: a checker of the simulation. Replays the committed history of one placement into a simple model, and
+// checks each write of the controller against the state before that write.
+//
+// The controller writes *orders* (the state that a replica should enter), and participants answer with *reports*. A
+// partition is assigned to its *owners*, and its *holders* have its data. A *slot* is the lock of a role such as the
+// primary. A *resting* replica serves without a slot. A *dropped* replica deletes its data, and a *stopped* one keeps
+// the data. The rules:
 //
 //   fenced       a write that is fenced by a role commits only while the role's slot exists
 //   controller   each write of a partition's owners or orders comes from the controller that leads at its revision
@@ -36,7 +42,7 @@ namespace stored {
 
 struct Definition {
   std::vector<std::string> states{};  // of the replicas of a partition, in the order of its owners
-  size_t least = 1;
+  size_t least = 1;                   // the minimum of serving replicas
   size_t throttle = 1;
   size_t total_throttle = 1;
   bool maintenance = false;
@@ -49,6 +55,7 @@ struct ReplicaId {
   friend auto operator<=>(const ReplicaId&, const ReplicaId&) = default;
 };
 struct State {
+  // Bounded: needs a slot. Passing: an intermediate state that does not serve. Initial: offline.
   enum class Kind : uint8_t { Bounded, Resting, Passing, Initial, Error };
   std::string name;
   Kind kind = Kind::Resting;
@@ -134,7 +141,7 @@ class PlacementStore {
   // its owners and in the right states. Otherwise describes what is missing.
   std::string unconverged() const;
   // Declares that only a change of the participants or of the definition can be a reason for the next order.
-  void expect_stillness() { still_ = true; }
+  void expect_stillness() { expects_no_orders_ = true; }
   const std::vector<std::vector<std::string>>& owners() const { return owners_; }
   // The revisions in which the operator has given up the holders of a partition.
   std::vector<int64_t> accepted_losses(uint32_t partition) const;
@@ -153,45 +160,49 @@ class PlacementStore {
     bool by_operator = false;
   };
   // A time in which a participant is drained and has no replica. Ends when the participant may have a replica again.
-  struct Emptiness {
+  struct EmptyPeriod {
     Instant from;
     Instant until = Instant::never();
   };
-  struct Drained {
+  struct DrainHistory {
     bool exists = false;
     std::optional<Instant> empty_since;
     bool was_absent = false;  // at some time since `empty_since`
-    std::vector<Emptiness> earlier;
+    std::vector<EmptyPeriod> earlier;
   };
 
-  void take(const stored::Definition& change) { definition_ = change; }
-  void take(const stored::Order& change);
-  void take(const stored::Report& change);
-  void take(const stored::Owners& change) { owners_.at(change.partition) = change.ids; }
-  void take(const stored::Holders& change);
-  void take(const stored::Registration& change);
-  void take(const stored::Drain& change);
-  void take(const stored::Candidate& change);
-  void take(const stored::Slot& change);
-  void take(const stored::FencedWrite& change);
-  void follow_drains();
+  // Each overload applies one change to the model.
+  void replay(const stored::Definition& change) { definition_ = change; }
+  void replay(const stored::Order& change);
+  void replay(const stored::Report& change);
+  void replay(const stored::Owners& change) { owners_.at(change.partition) = change.ids; }
+  void replay(const stored::Holders& change);
+  void replay(const stored::Registration& change);
+  void replay(const stored::Drain& change);
+  void replay(const stored::Candidate& change);
+  void replay(const stored::Slot& change);
+  void replay(const stored::FencedWrite& change);
+  // Begins or ends the EmptyPeriod of each drained participant, after a revision.
+  void track_empty_periods();
 
   void check_controller(const PlacementRevision& revision);
   void check_order(const stored::Order& order, std::span<const stored::Order* const> given);
   void check_throttles(const std::vector<const stored::Order*>& orders);
   bool is_throttled(const stored::Order& order) const;
+  // None if the replica's registration has ended.
   std::optional<stored::Registration::Status> status_of(const stored::ReplicaId& replica) const;
   // The name of the replica in stored::Holders.
   std::string holder_name(const stored::ReplicaId& id) const;
   bool is_holder(const stored::ReplicaId& id) const {
     return holders_.at(id.partition).current.contains(holder_name(id));
   }
-  // Whether the replica is a holder that has no copy to repeat.
+  // Whether the replica is a holder and, if versions are compared, its present registration is known to have all
+  // writes.
   bool is_confirmed(const stored::ReplicaId& id) const;
   Replica replica(const stored::ReplicaId& id) const;
   std::vector<std::string> describe_partition(uint32_t partition) const;
   std::string unconverged(uint32_t partition) const;
-  void add(const char* rule, uint32_t partition, const std::string& what);
+  void add_violation(const char* rule, uint32_t partition, const std::string& what);
 
   stored::Definition definition_;
   std::vector<std::vector<std::string>> owners_;
@@ -201,10 +212,10 @@ class PlacementStore {
   std::map<std::pair<std::string, int64_t>, std::string> storages_;  // of all registrations so far
   std::map<stored::ReplicaId, Replica> replicas_;                    // with an order or a report
   std::map<std::pair<std::string, int64_t>, stored::Registration::Status> registrations_;
-  std::map<std::string, Drained> drained_;
-  std::set<int64_t> candidates_;
-  std::set<std::tuple<uint32_t, std::string, int64_t>> slots_;
-  bool still_ = false;
+  std::map<std::string, DrainHistory> drained_;
+  std::set<int64_t> candidates_;                                // create revisions; the lowest one leads
+  std::set<std::tuple<uint32_t, std::string, int64_t>> slots_;  // partition, state, fencing token
+  bool expects_no_orders_ = false;
   int64_t revision_ = 0;  // the one in apply(), as the next two fields
   Instant when_;
   bool by_operator_ = false;

@@ -1,4 +1,4 @@
-// PlacementScene: the definition of a world's placement, and how often its programs misbehave.
+// PlacementParameters: the definition of a world's placement, and how often its programs misbehave.
 #pragma once
 
 #include <cstdint>
@@ -9,7 +9,7 @@
 
 namespace witan::sim {
 
-struct PlacementScene {
+struct PlacementParameters {
   placement::Definition definition;  // the first one
   enum class Controllers : uint8_t { Participants, Alone, Both } controllers = Controllers::Both;
   uint64_t zones = 0;  // 0: each participant has a zone of its own
@@ -31,8 +31,8 @@ struct PlacementScene {
   uint64_t power_failures = 0;      // of all participants, in each round of the operator; likewise
 };
 
-PlacementScene draw_scene(Rng& rng);
+PlacementParameters draw_parameters(Rng& rng);
 // Changes the number of replicas and the minimums.
-void draw_replicas(const PlacementScene& scene, placement::Definition& definition, Rng& rng);
+void draw_replicas(const PlacementParameters& parameters, placement::Definition& definition, Rng& rng);
 
 }  // namespace witan::sim
