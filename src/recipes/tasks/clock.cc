@@ -38,6 +38,8 @@ WallTime QueueClock::nth(size_t index, Instant steady, WallTime own) const {
   return clocks_agree(time, own) ? own : time;
 }
 
+// The writer's wall clock may be wrong, so the length of the period is measured on the leader's steady clock. A watched
+// period has just begun. For a listed period, the wall clocks estimate the rest, which is at most the whole length.
 Deadline Deadline::of(const Period& period, Arrival arrival, const Now& now) {
   if (!period.length) return {.steady = Instant::never(), .wall = period.end};
   const milliseconds length = *period.length;

@@ -1,4 +1,11 @@
-// Intake: commits the submissions of a producer in their order, within the limit of the queue.
+// Intake: commits the submissions of a producer in their order, and enforces the queue's limit of unfinished tasks.
+//
+// The servers know nothing of the limit, which is an ordinary key. The intake caches that key, and at first assumes
+// that the key is absent. Each write compares the key's revision. If that comparison fails, the intake reads the limit
+// and sends the write again. A queue without a limit thus costs no read and no watch.
+//
+// With a limit, a Backlog counts the unfinished tasks through a watch, and each submission in flight reserves one place
+// in that count. Producers do not see each other's reservations, so together they can exceed the limit.
 #pragma once
 
 #include <cstddef>
@@ -31,11 +38,10 @@ struct StoredLimit {
 // Errors: Corrupt if the key is unreadable; others as Api::range().
 void read_limit(client::Api& api, const Keys& keys, Duration timeout, client::Api::Done<StoredLimit> done);
 
-// Each write is conditional on the limit that the intake knows, so a queue without a limit costs no read and no watch.
 // All calls and callbacks run on the loop of the Api. A callback must not destroy the intake.
 class Intake {
  public:
-  // With a limit, no more submissions are in flight, because other producers cannot count them yet.
+  // The most submissions in flight while the queue has a limit. Bounds the tasks that other producers cannot count yet.
   static constexpr size_t kMostInFlight = 64;
 
   // `api` and `batcher` must outlive the intake. A submission ends after `timeout` at the latest.
@@ -51,8 +57,8 @@ class Intake {
     std::shared_ptr<Write> write;  // with the condition on the limit
     Instant added;
     client::Api::Done<Written> done;
-    bool repeated = false;     // as in Written, over all tries
-    bool is_expected = false;  // the backlog counts the task because of this entry
+    bool repeated = false;         // an earlier request had an unknown outcome, and may have committed
+    bool has_reservation = false;  // the backlog counts the task because of this entry
   };
   using Entries = std::map<uint64_t, Entry>;  // by the order of the calls
   enum class Purpose : uint8_t {
@@ -81,13 +87,14 @@ class Intake {
   const Duration timeout_;
   Entries waiting_;
   uint64_t last_number_ = 0;
-  size_t in_flight_ = 0;
-  size_t expected_in_flight_ = 0;
+  size_t in_flight_ = 0;     // entries that the batcher has
+  size_t reservations_ = 0;  // entries with a reservation; reservations_ <= in_flight_
   StoredLimit limit_;
-  enum class Knowledge : uint8_t { Assumed, Refuted, Reading } knowledge_ = Knowledge::Assumed;  // of limit_
+  // The state of limit_, which counts as valid until a write or the backlog fails. Entries are sent only while Valid.
+  enum class LimitCache : uint8_t { Valid, Stale, Refreshing } limit_cache_ = LimitCache::Valid;
   env::Timer timer_;
   env::OncePerTurn advance_;
-  std::optional<Backlog> backlog_;  // exactly with a limit
+  std::optional<Backlog> backlog_;  // exists exactly while limit_ has a limit
   Guard guard_;
 };
 

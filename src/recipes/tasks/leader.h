@@ -1,4 +1,7 @@
 // Leader: follows the state of a queue, and commits the steps of a Planner while its worker is the oldest one.
+//
+// The Planner makes all decisions, and this class does its I/O. A *step* is one conditional write. A *chore* is a step
+// other than the assignment of a task. The *rule* is a program's own callback that selects workers.
 #pragma once
 
 #include <cstddef>

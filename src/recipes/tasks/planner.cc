@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "foundation/base/check.h"
 #include "foundation/base/planted.h"
 
 namespace witan::tasks {
@@ -11,6 +12,7 @@ namespace {
 
 using enum Condition::Kind;
 
+// The pause before a task that the rule has declined is offered again.
 constexpr milliseconds kDeclinedFor = seconds(1);
 // A retry waits this long for a good worker that is full, while only worse workers have room.
 constexpr Duration kRetryPatience = seconds(30);
@@ -20,13 +22,13 @@ constexpr milliseconds kLongestWallSleep = seconds(1);
 bool is_deletion(const client::Event& change) { return change.type == client::EventType::Delete; }
 
 template <class T>
-std::optional<T> readable(const client::Event& change, Result<T> (*decode)(std::string_view)) {
+std::optional<T> decode_if_readable(const client::Event& change, Result<T> (*decode)(std::string_view)) {
   if (is_deletion(change)) return {};
   Result<T> value = decode(change.kv.value);
   return value ? std::optional(*std::move(value)) : std::nullopt;
 }
 
-bool is_open(const std::optional<Record>& record) { return record && !has_ended(record->state); }
+bool is_unfinished(const std::optional<Record>& record) { return record && !has_ended(record->state); }
 
 }  // namespace
 
@@ -34,7 +36,7 @@ Planner::Planner(Keys keys, FindZone find_zone)
     : keys_(std::move(keys)), ticker_(keys_, find_zone, [this](const std::string& id) {
         const auto task = nodes_.find(id);
         if (task == nodes_.end()) return Ticker::KnownTask();
-        return Ticker::KnownTask{.modified = task->second.modified, .is_open = is_open(task->second.record)};
+        return Ticker::KnownTask{.modified = task->second.modified, .is_open = is_unfinished(task->second.record)};
       }) {}
 
 // ---- Changes of keys ----------------------------------------------------------------------------
@@ -46,7 +48,8 @@ void Planner::apply(const client::Event& change) {
     case ParsedKey::Kind::Task: return apply_task(key.id, change);
     case ParsedKey::Kind::Worker: return apply_worker(std::string(key.worker), change);
     case ParsedKey::Kind::Schedule:
-      return ticker_.apply(std::string(key.id), readable(change, decode_schedule), change.kv.mod_revision, arrival_);
+      return ticker_.apply(std::string(key.id), decode_if_readable(change, decode_schedule), change.kv.mod_revision,
+                           arrival_);
     case ParsedKey::Kind::Assignment: break;
   }
   const auto task = node_of(key.id);
@@ -61,21 +64,24 @@ void Planner::apply(const client::Event& change) {
 void Planner::apply_task(std::string_view id, const client::Event& change) {
   const auto task = node_of(id);
   Node& node = task->second;
-  const std::optional<Record> before = std::exchange(node.record, readable(change, decode_record));
+  const std::optional<Record> before = std::exchange(node.record, decode_if_readable(change, decode_record));
   const Revision created = std::exchange(node.created, is_deletion(change) ? 0 : change.kv.create_revision);
   node.modified = is_deletion(change) ? 0 : change.kv.mod_revision;
-  node.bound.clear();
+  node.bound_worker.clear();
   node.declined = 0;
   node.deadline = {};
-  node.untimed = arrival_;
+  node.arrival = arrival_;
   if (before && before->state == State::Running && node.record) {
     workers_.note_outcome(id, *before, *node.record);
-    // A task that was given back may still have the time for which it has waited before the attempt.
-    if (node.record->state == State::Waiting && node.record->attempts < before->attempts) node.untimed.reset();
+    // A worker that gives a task back undoes the attempt. The record may still have its earlier delay or backoff, which
+    // must not start again.
+    if (node.record->state == State::Waiting && node.record->attempts < before->attempts) node.arrival.reset();
   }
   end_step(task);
-  if (is_open(before) && is_open(node.record) && created == node.created && before->after == node.record->after) return;
-  for (const std::string& dependant : node.dependants) touch(node_of(dependant));
+  // A change between waiting and running affects neither the dependants nor the dependencies (Record::after).
+  const bool stays_unfinished = is_unfinished(before) && is_unfinished(node.record) && created == node.created;
+  if (stays_unfinished && before->after == node.record->after) return;
+  for (const std::string& dependant : node.dependants) mark_dirty(node_of(dependant));
   if (before) unlink(task->first, *before);
   if (node.record) link(task->first, *node.record);
 }
@@ -92,21 +98,22 @@ void Planner::unlink(const std::string& id, const Record& record) {
     const auto dependency = node_of(name);
     dependency->second.dependants.erase(id);
     if (ended_unstarted(record)) --dependency->second.ended_dependants;
-    touch(dependency);
+    mark_dirty(dependency);
   }
 }
 
 void Planner::apply_worker(const std::string& id, const client::Event& change) {
-  workers_.apply(id, readable(change, decode_worker), change.kv.mod_revision);
+  workers_.apply(id, decode_if_readable(change, decode_worker), change.kv.mod_revision);
   if (const auto worker = workers_.members().find(id); worker != workers_.members().end()) {
-    for (const std::string_view task : worker->second.tasks) touch(node_of(task));
+    for (const std::string_view task : worker->second.tasks) mark_dirty(node_of(task));
   }
   if (workers_.is_registered(id)) return;
-  // The rule is asked again for the tasks that it has bound to the worker. touch() removes a lane with its last task.
-  const Demand first{.worker = id, .tolerated = Standing::Good};
+  // The rule is asked again for the tasks that it has bound to the worker. mark_dirty() removes a lane with its last
+  // task.
+  const Demand first{.worker = id, .tolerated = WorkerHealth::Good};
   for (auto lane = lanes_.lower_bound(first); lane != lanes_.end() && lane->first.worker == id;
        lane = lanes_.lower_bound(first)) {
-    touch(node_of(lane->second.begin()->id));
+    mark_dirty(node_of(lane->second.begin()->id));
   }
 }
 
@@ -121,16 +128,16 @@ void Planner::end_step(Nodes::iterator task) {
   Node& node = task->second;
   node.step = 0;
   charge(task, node.record);
-  touch(task);
+  mark_dirty(task);
 }
 
-void Planner::touch(Nodes::iterator task) {
-  unlist(task->second);
+void Planner::mark_dirty(Nodes::iterator task) {
+  dequeue(task->second);
   if (!task->second.dirty) dirty_.push_back(task);
   task->second.dirty = true;
 }
 
-void Planner::unlist(Node& node) {
+void Planner::dequeue(Node& node) {
   if (node.alarm) alarms_.erase(*node.alarm);
   if (node.wall_alarm) wall_alarms_.erase(*node.wall_alarm);
   if (node.place) {
@@ -144,12 +151,13 @@ void Planner::unlist(Node& node) {
 }
 
 void Planner::charge(Nodes::iterator task, const std::optional<Record>& record) {
-  std::string& charged = task->second.charged;
+  std::string& charged_worker = task->second.charged_worker;
   const std::string_view worker = record ? std::string_view(record->worker) : "";
-  if (!charged.empty() && charged != worker) workers_.discharge(task->first, charged);
-  // The record can come from an earlier request than the step that has charged the worker, and can differ from it.
-  if (!worker.empty() && (charged != worker || !record->lost_on.empty())) workers_.charge(task->first, *record);
-  charged = worker;
+  if (!charged_worker.empty() && charged_worker != worker) workers_.discharge(task->first, charged_worker);
+  // A task with `lost_on` must run alone, so the pool is told even if the worker is the same. The stored record can
+  // differ in that field from the step that has charged the worker, if an earlier request has committed instead.
+  if (!worker.empty() && (charged_worker != worker || !record->lost_on.empty())) workers_.charge(task->first, *record);
+  charged_worker = worker;
 }
 
 // ---- Needs of tasks -----------------------------------------------------------------------------
@@ -158,8 +166,9 @@ bool Planner::settle(const Now& now, size_t limit) {
   now_ = now;
   arrival_ = Arrival::Watched;
   for (; limit > 0; --limit) {
-    if (!alarms_.empty() && alarms_.begin()->first <= now.steady) touch(node_of(alarms_.begin()->second));
-    if (!wall_alarms_.empty() && wall_alarms_.begin()->first <= now.wall) touch(node_of(wall_alarms_.begin()->second));
+    if (!alarms_.empty() && alarms_.begin()->first <= now.steady) mark_dirty(node_of(alarms_.begin()->second));
+    if (!wall_alarms_.empty() && wall_alarms_.begin()->first <= now.wall)
+      mark_dirty(node_of(wall_alarms_.begin()->second));
     if (dirty_.empty()) return true;
     const auto task = dirty_.front();
     dirty_.pop_front();
@@ -184,11 +193,11 @@ std::optional<Duration> Planner::time_to_sleep() const {
 void Planner::examine(Nodes::iterator task) {
   Node& node = task->second;
   if (node.step != 0) return;
-  if (node.untimed && node.record) {
+  if (node.arrival && node.record) {
     const std::optional<Period> period = period_of(*node.record);
-    if (period) node.deadline = Deadline::of(*period, *node.untimed, now_);
+    if (period) node.deadline = Deadline::of(*period, *node.arrival, now_);
   }
-  node.untimed.reset();
+  node.arrival.reset();
 
   const Need need = need_of(node);
   if (need.kind == Need::Kind::Nothing) {
@@ -205,19 +214,22 @@ void Planner::examine(Nodes::iterator task) {
   }
 }
 
+// A retry avoids unhealthy workers. At first the retry insists on a good worker, and an alarm moves it to a more
+// tolerant lane after kRetryPatience. The retry after a lost worker skips that wait.
 void Planner::enqueue(Nodes::iterator task) {
   Node& node = task->second;
+  CHECK(!node.place, "a task is in two lanes");
   const Record& record = *node.record;
-  if (!workers_.is_registered(node.bound)) node.bound.clear();
-  Demand demand{.worker = node.bound, .lost_on = record.lost_on};
-  if (node.bound.empty()) demand.tags = record.policy.tags;
-  if (node.bound.empty() && record.attempts > 0) {
+  if (!workers_.is_registered(node.bound_worker)) node.bound_worker.clear();
+  Demand demand{.worker = node.bound_worker, .lost_on = record.lost_on};
+  if (node.bound_worker.empty()) demand.tags = record.policy.tags;
+  if (node.bound_worker.empty() && record.attempts > 0) {
     demand.failed_on = record.worker_name;
     // Other attempts than the last one may go to a failing worker, so that the worker can show its recovery.
-    if (record.attempts + int64_t{1} >= record.policy.max_attempts) demand.tolerated = Standing::Doubtful;
+    if (record.attempts + int64_t{1} >= record.policy.max_attempts) demand.tolerated = WorkerHealth::Doubtful;
     const Instant patience_end = std::min(node.deadline.steady, now_.steady) + kRetryPatience;
     if (record.lost_on.empty() && now_.steady < patience_end) {
-      demand.tolerated = Standing::Good;
+      demand.tolerated = WorkerHealth::Good;
       node.alarm = alarms_.emplace(patience_end, task->first).first;
     }
   }
@@ -243,7 +255,9 @@ Planner::Need Planner::need_of(const Node& node) const {
                       workers_.is_registered(record.worker);
     return {.kind = held ? Need::Kind::Nothing : Need::Kind::LostAttempt};
   }
-  // Only a task that is done stays for retries. Such a task keeps no other one, so tasks cannot keep each other.
+  // The task has ended. It outlasts its retention while an unfinished task depends on it. A successful task also stays
+  // for dependants that ended before their first attempt, because their retry needs it. Such a dependant is never
+  // successful itself, so two ended tasks cannot keep each other for ever.
   const bool is_needed = !node.dependants.empty() || (record.state == State::Done && node.ended_dependants > 0);
   return need_after_deadline(node, is_needed ? Need::Kind::Nothing : Need::Kind::Deletion);
 }
@@ -252,7 +266,7 @@ Planner::Need Planner::need_of_waiting(const Node& node) const {
   bool blocked = false;
   for (const std::string& id : node.record->after) {
     const Node& dependency = nodes_.at(id);
-    // A younger task only has the id of the dependency. This rule also excludes cycles.
+    // A dependency must be older than its dependant: a younger task has only reused the id. This also excludes cycles.
     const bool exists = dependency.record && dependency.created < node.created;
     if (!exists || (has_ended(dependency.record->state) && dependency.record->state != State::Done)) {
       return {.kind = Need::Kind::FailedDependency, .name = id};
@@ -263,13 +277,15 @@ Planner::Need Planner::need_of_waiting(const Node& node) const {
 }
 
 Planner::Need Planner::need_after_deadline(const Node& node, Need::Kind afterwards) const {
-  if (node.untimed) return {.kind = Need::Kind::Time};
+  if (node.arrival) return {.kind = Need::Kind::Time};
   if (node.deadline.has_passed(now_)) return {.kind = afterwards};
   return {.kind = node.deadline.corrected_end ? Need::Kind::CorrectedTime : Need::Kind::Time};
 }
 
 // ---- Assignments --------------------------------------------------------------------------------
 
+// A k-way merge of the lanes, with a heap of their first tasks. If the first task of a lane finds no worker, no task of
+// that lane does, so a long blocked lane costs only one call.
 template <class Serve>
 void Planner::serve_by_rank(Lanes& lanes, size_t limit, Serve serve) {
   const auto is_later = [](Lanes::iterator a, Lanes::iterator b) { return *a->second.begin() > *b->second.begin(); };
@@ -323,7 +339,8 @@ bool Planner::add_to_offer(Nodes::iterator task, Offer& offer) {
 }
 
 Subject Planner::begin_step(Nodes::iterator task) {
-  unlist(task->second);
+  CHECK(task->second.step == 0, "a task has two steps in flight");
+  dequeue(task->second);
   task->second.step = ++last_step_;
   return {.id = task->first, .step = last_step_};
 }
@@ -336,6 +353,7 @@ Step Planner::assignment(Nodes::iterator task, const std::string& worker) {
   record.worker = worker;
   record.worker_name = target.record->name;
   ++record.attempts;
+  // A task that may have crashed its worker keeps `lost_on`, and so runs alone.
   if (!workers_.has_crashed(record.lost_on)) record.lost_on.clear();
   const std::string value = encode(record);
   Step step{.subject = begin_step(task), .write = {}};
@@ -343,14 +361,16 @@ Step Planner::assignment(Nodes::iterator task, const std::string& worker) {
       .require(keys_.worker(worker), ModifiedAt, target.modified)
       .put(keys_.task(task->first), value)
       .put(keys_.assignment(worker, task->first), value, lease_of(worker).value());
+  // The room is taken before the commit, so that the next assignments cannot overload the worker.
   charge(task, std::move(record));
   return step;
 }
 
 void Planner::bind(const Choice& choice, Instant now) {
+  // The offer counts as a step. The answer is outdated if the task has changed since.
   if (!forget(choice.task)) return;
   Node& node = nodes_.at(choice.task.id);
-  node.bound = choice.worker;
+  node.bound_worker = choice.worker;
   node.declined = choice.worker.empty() ? choice.task.step : 0;
   if (choice.worker.empty()) node.deadline = {.steady = now + kDeclinedFor};
 }
@@ -365,8 +385,8 @@ bool Planner::forget(const Subject& subject) {
 
 void Planner::close_worker_of(const Subject& subject) {
   const auto task = subject.is_schedule ? nodes_.end() : nodes_.find(subject.id);
-  if (task == nodes_.end() || task->second.step != subject.step || task->second.charged.empty()) return;
-  workers_.close(task->second.charged);
+  if (task == nodes_.end() || task->second.step != subject.step || task->second.charged_worker.empty()) return;
+  workers_.close(task->second.charged_worker);
 }
 
 bool Planner::dismantle(size_t limit) {
@@ -391,7 +411,7 @@ std::vector<Step> Planner::maintain(size_t limit, Revision revision) {
     if (std::optional<Write> write = chore_of(task->first, task->second, revision)) {
       steps.push_back({begin_step(task), *std::move(write)});
     } else {
-      touch(task);
+      mark_dirty(task);
     }
   }
   return steps;

@@ -1,4 +1,15 @@
-// Planner: the decisions of a queue's leader, from the keys below Keys::state() alone. No I/O and no clock.
+// Planner: the scheduler of a task queue, which runs in the leading worker. Takes the changes of the keys below
+// Keys::state(), and returns *steps*: conditional writes for one *subject*, which is a task or a schedule. No I/O and
+// no clock: the Leader drives the planner. docs/internals/formats/tasks.md lists the keys and the transactions.
+//
+// apply() marks the changed tasks as dirty. settle() then files each dirty task by what it needs next:
+//
+//   a worker   in a *lane*: a priority queue of the tasks with the same Demand, such as the same tags. See assign()
+//   a time     in the *alarms*, until the end of its delay, backoff or retention
+//   a *chore*  in the queue of maintain(): any other write, such as taking the task back from a dead worker
+//
+// A program can select the workers by a callback of its own, the *rule*. The rule gets an Offer of tasks, and either
+// *binds* each task to a worker or *declines* the task for now.
 #pragma once
 
 #include <compare>
@@ -53,7 +64,8 @@ class Planner {
   Planner(const Planner&) = delete;
   Planner& operator=(const Planner&) = delete;
 
-  // The changes before the first settle() are a listing, and later ones must be recent.
+  // The changes before the first settle() are the initial listing. Later changes must come from a watch, because the
+  // planner assumes that they were written just now.
   void apply(const client::Event& change);
   // Examines up to `limit` tasks that have changed or whose time has come. Returns whether none is left. This and the
   // next functions require that the applied changes add up to the state of one revision. All of them use `now`.
@@ -87,6 +99,7 @@ class Planner {
   bool dismantle(size_t limit);
 
  private:
+  // The order of the tasks in a lane: the highest priority first, and then the oldest task.
   struct Rank {
     int64_t negated_priority = 0;
     Revision created = 0;
@@ -103,7 +116,7 @@ class Planner {
   template <class Time>
   using Alarms = std::set<std::pair<Time, std::string_view>>;  // with keys of nodes_
 
-  // Exists while a task has a record, an assignment or a dependant.
+  // A task in the graph of dependencies. Exists while the task has a record, an assignment or a dependant.
   struct Node {
     std::optional<Record> record;
     Revision created = 0;
@@ -111,12 +124,12 @@ class Planner {
     std::map<std::string, Revision> assignments;  // by worker; several only after writes of an operator
     std::set<std::string> dependants;             // tasks that have not ended
     size_t ended_dependants = 0;                  // whose retry would need this task
-    uint64_t step = 0;                            // of the undecided step; 0: none
-    std::string charged;                          // the worker whose room the task takes
-    std::string bound;                            // by the rule
+    uint64_t step = 0;                            // the number of the step in flight; 0: none
+    std::string charged_worker;                   // the worker whose room the task takes
+    std::string bound_worker;                     // by the rule
     uint64_t declined = 0;                        // the step in which the rule has last declined the task; 0: none
     Deadline deadline;                            // of the record's period, or of the pause after the rule has declined
-    std::optional<Arrival> untimed;               // `deadline` is not computed yet
+    std::optional<Arrival> arrival;               // set until `deadline` is computed for a new record
     std::optional<LanePlace> place;
     std::optional<Alarms<Instant>::iterator> alarm;
     std::optional<Alarms<WallTime>::iterator> wall_alarm;
@@ -129,13 +142,13 @@ class Planner {
   struct Need {
     enum class Kind : uint8_t {
       Nothing,
-      Time,
-      Worker,
-      StrayAssignment,
-      LostAttempt,
-      FailedDependency,
-      CorrectedTime,
-      Deletion
+      Time,              // waits for its deadline
+      Worker,            // is ready to run
+      StrayAssignment,   // has an assignment key that its record does not name
+      LostAttempt,       // is recorded as running, but its assignment or its worker is gone
+      FailedDependency,  // must fail, because a dependency has failed, was cancelled or is gone
+      CorrectedTime,     // has a time from a wrong clock, which must be rewritten
+      Deletion           // has ended, and its retention is over
     };
     Kind kind = Kind::Nothing;
     std::string_view name{};  // of the stray assignment's worker, or of the dependency
@@ -153,9 +166,9 @@ class Planner {
   // Ends the undecided step, so that only the task's record counts again.
   void end_step(Nodes::iterator task);
   // Marks the task for settle().
-  void touch(Nodes::iterator task);
+  void mark_dirty(Nodes::iterator task);
   // Removes the task from its lane and from the alarms.
-  void unlist(Node& node);
+  void dequeue(Node& node);
   // Makes the task take room of the worker that the record names, and of no other worker.
   void charge(Nodes::iterator task, const std::optional<Record>& record);
 

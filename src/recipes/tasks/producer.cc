@@ -24,19 +24,23 @@ const client::KeyValue* first_of(const client::RangeResponse* range) {
   return range == nullptr || range->kvs.empty() ? nullptr : &range->kvs.front();
 }
 
-// A read has changed nothing, whatever its outcome is.
+// Code::Unknown means that a request may have changed something, which a read never does.
 Error read_error(Error error) {
   if (error.code == Code::Unknown) error.code = Code::Unavailable;
   return error;
 }
 
+// For a write that was sent twice and then failed a condition: its first copy may have committed.
 Error lost_answer() { return {Code::Unknown, "the answer of the server was lost, and the key has changed since"}; }
 
 // Copies what leaders have noted in a schedule to the schedule that replaces it. `next.last` is the present time.
 void keep_progress(const std::string& name, const ScheduleRecord& old, ScheduleRecord& next) {
+  // The same timetable keeps its missed ticks. A new timetable starts now, but never before a tick that was made.
   next.last = old.timetable == next.timetable ? old.last : std::max(old.last, next.last);
+  // The leader's error concerns the time zone.
   next.error = old.timetable.zone_name() == next.timetable.zone_name() ? old.error : "";
   if (next.overlap == Overlap::Skip) {
+    // Only a schedule that skips overlapping ticks stores its last task. For another one, the id follows from the time.
     next.last_task = old.overlap == Overlap::Skip ? old.last_task : tick_id(name, old.last);
   }
 }
@@ -50,6 +54,7 @@ Result<> check(const Submission& task) {
 
 void read_task(client::Api& api, const Keys& keys, const std::string& id, Duration timeout,
                client::Api::Done<Stored> done) {
+  // One transaction, so that the three keys are of the same revision.
   client::TxnRequest request;
   for (const std::string& key : {keys.task(id), keys.data(id), keys.result(id)}) {
     request.success.push_back({client::RangeRequest{.key = key}});
@@ -73,7 +78,7 @@ Producer::Producer(client::Api& api, Keys keys, Duration timeout)
   reserve_batcher_.use_reserve();
 }
 
-void Producer::depend(Write& write, const std::vector<std::string>& after) const {
+void Producer::require_dependencies(Write& write, const std::vector<std::string>& after) const {
   for (const std::string& id : after) {
     write.require(keys_.task(id), Condition::Kind::Exists);
     write.pins.push_back(keys_.pin(id));
@@ -98,11 +103,13 @@ void Producer::submit(Submission task, Done<bool> done) {
   Write write;
   write.require(keys_.task(task.id), Condition::Kind::ModifiedAt, 0).put(keys_.task(task.id), encode(record));
   if (!task.data.empty()) write.put(keys_.data(task.id), std::move(task.data));
-  depend(write, record.after);
+  require_dependencies(write, record.after);
   intake_.add(std::move(task.id), std::move(write),
               [this, after = record.after, done = std::move(done)](Result<Written> written) mutable {
                 if (!written) return done(with_quota_advice(std::move(written).error()));
-                if (written->refused_by.value_or(0) == 0) return done(written->refused_by.has_value());
+                // Condition 0 is that the task is absent, and condition i + 1 that after[i] exists.
+                const bool existed = written->refused_by == 0U;
+                if (!written->refused_by || existed) return done(existed);
                 if (written->repeated) return done(lost_answer());
                 done(missing_dependency(keys_.task(after[*written->refused_by - 1])));
               });
@@ -117,6 +124,7 @@ void Producer::cancel(const std::string& id, Done<void> done) {
       return fail(Code::Refused, fmt::format("the task {} has ended already ({})", id, state_name(record.state)));
     }
     write.put(found->key, encode(ended(record, State::Cancelled, api_.loop().wall())));
+    // The worker watches its assignments, so the deletion stops the handler.
     if (record.state == State::Running) write.erase(keys_.assignment(record.worker, id));
     return write;
   };
@@ -140,7 +148,7 @@ void Producer::retry(const std::string& id, Done<void> done) {
     record.error.clear();
     Write write;
     write.put(found->key, encode(record));
-    depend(write, record.after);
+    require_dependencies(write, record.after);
     return write;
   };
   update(batcher_, keys_.task(id), decide, std::move(done));
@@ -149,6 +157,7 @@ void Producer::retry(const std::string& id, Done<void> done) {
 void Producer::schedule(const std::string& name, ScheduleRecord record, Done<void> done) {
   if (Result<> valid = check_name("the name of a schedule", name, kMaxName); !valid) return done(std::move(valid));
   if (Result<> valid = check(record); !valid) return done(std::move(valid));
+  // Sorted, so that the order of the tags makes no difference between two records.
   std::ranges::sort(record.policy.tags);
   auto decide = [this, name, record = std::move(record)](const client::KeyValue* found) mutable -> Result<Write> {
     const Result<ScheduleRecord> old = decode_schedule(found != nullptr ? found->value : "");
@@ -221,8 +230,8 @@ void Producer::write(Update update, const client::KeyValue* found) {
     if (!written) return update.done(with_quota_advice(std::move(written).error()));
     if (!written->refused_by) return update.done({});
     if (written->repeated) return update.done(lost_answer());
-    const Condition& broken = conditions[*written->refused_by];
-    if (broken.kind == Condition::Kind::Exists) return update.done(missing_dependency(broken.key));
+    const Condition& failed_condition = conditions[*written->refused_by];
+    if (failed_condition.kind == Condition::Kind::Exists) return update.done(missing_dependency(failed_condition.key));
     read(std::move(update));
   };
   batcher.add(*std::move(decided), deadline, std::move(next));

@@ -1,4 +1,8 @@
 // Producer: submits, reads, cancels and retries tasks, and sets a queue's schedules and limit. Needs no session.
+//
+// A queue consists of ordinary keys (docs/internals/formats/tasks.md), so a producer never talks to a worker. A
+// submission creates the task's key if the key is absent, and can therefore be repeated safely. The other changes,
+// except purge(), are compare-and-swap loops on one key.
 #pragma once
 
 #include <cstddef>
@@ -24,8 +28,8 @@ struct Submission {
   std::string id;
   std::string data{};
   Policy policy{};
-  std::vector<std::string> after{};
-  milliseconds delay{};  // from 0 to 100 years
+  std::vector<std::string> after{};  // the ids of the tasks that must be done first
+  milliseconds delay{};              // from 0 to 100 years
 };
 
 // Errors: Invalid, with the limit that is exceeded.
@@ -58,21 +62,24 @@ class Producer {
   void submit(Submission task, Done<bool> done);
   // Succeeds for a task that was cancelled before. Errors: as read_task(); Refused if the task is done or has failed.
   void cancel(const std::string& id, Done<void> done);
-  // Starts the next generation. Errors: as read_task(); Refused unless the task has failed or was cancelled; NotFound
-  // if the task has never started and a dependency was deleted.
+  // Makes the task wait again, with a new count of attempts (its next *generation*). Errors: as read_task(); Refused
+  // unless the task has failed or was cancelled; NotFound if the task has never started and a dependency was deleted.
   void retry(const std::string& id, Done<void> done);
+  // A schedule creates one task at each *tick* of its timetable, like cron.
   // Creates or replaces a schedule. Ignores ScheduleRecord::last: missed ticks of an unchanged timetable stay due.
   void schedule(const std::string& name, ScheduleRecord record, Done<void> done);
   // Errors: NotFound.
   void unschedule(const std::string& name, Done<void> done);
   // Sets or removes the limit of unfinished tasks.
   void set_limit(std::optional<uint64_t> most_unfinished, Done<void> done);
-  // As Purge; the timeout applies to each request. Errors: Invalid for State::Running.
+  // Deletes the tasks in the state, as Purge describes. The timeout applies to each request. Errors: Invalid for
+  // State::Running.
   void purge(State state, Done<size_t> done);
 
  private:
-  // Reads a key and commits a write that depends on its value, until no other write comes between. A write without
-  // changes ends the update. Further conditions of the write name dependencies.
+  // A compare-and-swap loop: read() fetches the key, `decide` derives a write, and write() commits that write if the
+  // key is unchanged, or else starts again. A write without changes succeeds at once. `decide` may add only the
+  // conditions of require_dependencies().
   struct Update {
     Batcher* batcher;
     std::string key;
@@ -84,15 +91,17 @@ class Producer {
               Done<void> done);
   void read(Update update);
   void write(Update update, const client::KeyValue* found);
-  void depend(Write& write, const std::vector<std::string>& after) const;
+  // Requires that each task of `after` exists, and writes its *pin*: a key whose new revision keeps the queue's leader
+  // from deleting the task before the leader has seen the new dependant.
+  void require_dependencies(Write& write, const std::vector<std::string>& after) const;
   Error missing_dependency(const std::string& key) const;
 
   client::Api& api_;
   const Keys keys_;
   const Duration timeout_;
-  uint64_t sequence_ = 0;
+  uint64_t sequence_ = 0;  // orders the submissions that share a transaction
   Batcher batcher_;
-  Batcher reserve_batcher_;  // uses the reserve of the quota, for the changes that reduce a backlog
+  Batcher reserve_batcher_;  // may exceed the storage quota, so that a full queue can still be reduced
   Intake intake_;
   std::map<uint64_t, Purge> purges_;
   uint64_t last_purge_ = 0;

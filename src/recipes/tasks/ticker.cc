@@ -88,6 +88,7 @@ void Ticker::examine(const std::string& name, WallTime now) {
   }
 
   if (schedule.error != record.error) {
+    // A changed error is stored at once, by a step without a task.
     schedule.next = now;
   } else if (schedule.error.empty()) {
     schedule.next = record.timetable.next(is_in_the_future(record.last, now) ? now : record.last, schedule.zone);

@@ -1,4 +1,8 @@
 // Ticker: the part of a Planner that makes the tasks of schedules. No I/O and no clock.
+//
+// A *tick* is a due time of a schedule. One conditional write, a *step*, creates the tick's task and stores the tick's
+// time in the schedule, so that a new leader repeats no tick. After an outage, only the latest missed tick makes a
+// task.
 #pragma once
 
 #include <cstddef>
@@ -65,7 +69,7 @@ class Ticker {
   std::map<std::string, Schedule> schedules_;
   std::set<std::string> unexamined_;                // without a step, and not in due_
   std::set<std::pair<WallTime, std::string>> due_;  // without a step
-  WallTime highest_{};                              // time since the clock was last set back
+  WallTime highest_{};                              // the latest time since the clock was last set back
   uint64_t last_step_ = 0;
 };
 

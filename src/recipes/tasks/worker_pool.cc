@@ -14,17 +14,17 @@ constexpr uint32_t kFailuresOfFailing = 3;
 constexpr Duration kFirstRest = milliseconds(100);
 constexpr uint32_t kRestDoublings = 8;
 
-Standing standing_of(const WorkerPool::Member& member, const Demand& demand) {
-  if (member.failures >= kFailuresOfFailing) return Standing::Failing;
-  if (demand.failed_on.empty()) return Standing::Good;  // First attempts show whether a doubt is justified.
+WorkerHealth health_of(const WorkerPool::Member& member, const Demand& demand) {
+  if (member.failures >= kFailuresOfFailing) return WorkerHealth::Failing;
+  if (demand.failed_on.empty()) return WorkerHealth::Good;  // First attempts show whether a doubt is justified.
   // A new leader knows of a failure only by the record of the task.
   const bool failed_earlier = member.record->name == demand.failed_on && !member.has_succeeded;
-  return member.failures > 0 || failed_earlier ? Standing::Doubtful : Standing::Good;
+  return member.failures > 0 || failed_earlier ? WorkerHealth::Doubtful : WorkerHealth::Good;
 }
 
 // Orders the workers that may get a task; the default is the best.
 struct Preference {
-  Standing standing = Standing::Good;
+  WorkerHealth health = WorkerHealth::Good;
   bool has_failed_the_task = false;
 
   friend auto operator<=>(const Preference&, const Preference&) = default;
@@ -98,7 +98,7 @@ void WorkerPool::begin_round(Instant now) {
 const std::string* WorkerPool::select(const Demand& demand) {
   if (!demand.worker.empty()) return select_bound(demand);
   const bool runs_alone = has_crashed(demand.lost_on);
-  const Standing best = best_standing(demand);
+  const WorkerHealth best = best_health(demand);
 
   // Among workers of equal preference the first one wins, which has the most room.
   auto selected = members_.end();
@@ -107,18 +107,18 @@ const std::string* WorkerPool::select(const Demand& demand) {
     const auto candidate = members_.find(id);
     const Member& member = candidate->second;
     if (!admits(member, demand, best) || draining_.contains(id) || (runs_alone && !member.tasks.empty())) continue;
-    const Preference preference{standing_of(member, demand), member.record->name == demand.failed_on};
+    const Preference preference{health_of(member, demand), member.record->name == demand.failed_on};
     if (selected != members_.end() && preference >= selected_preference) continue;
     selected = candidate;
     selected_preference = preference;
-    if (preference == Preference{.standing = best}) break;
+    if (preference == Preference{.health = best}) break;
   }
   if (selected == members_.end()) {
     if (runs_alone) drain_one(demand, best);
     return nullptr;
   }
 
-  if (selected_preference.standing == Standing::Failing && best != Standing::Failing) {
+  if (selected_preference.health == WorkerHealth::Failing && best != WorkerHealth::Failing) {
     Member& member = selected->second;
     member.rests_until = now_ + kFirstRest * (1 << std::min(member.failures - kFailuresOfFailing, kRestDoublings));
     rest_ends_.insert(member.rests_until);
@@ -134,26 +134,26 @@ const std::string* WorkerPool::select_bound(const Demand& demand) {
   return member.room() > 0 && !draining_.contains(id) ? &id : nullptr;
 }
 
-Standing WorkerPool::best_standing(const Demand& demand) const {
-  Standing best = Standing::Failing;
+WorkerHealth WorkerPool::best_health(const Demand& demand) const {
+  WorkerHealth best = WorkerHealth::Failing;
   for (const auto& [id, member] : members_) {
-    if (member.takes_tasks() && fits(*member.record, demand.tags)) best = std::min(best, standing_of(member, demand));
-    if (best == Standing::Good) break;
+    if (member.takes_tasks() && fits(*member.record, demand.tags)) best = std::min(best, health_of(member, demand));
+    if (best == WorkerHealth::Good) break;
   }
   return best;
 }
 
-bool WorkerPool::admits(const Member& member, const Demand& demand, Standing best) const {
+bool WorkerPool::admits(const Member& member, const Demand& demand, WorkerHealth best) const {
   if (!member.takes_tasks() || !fits(*member.record, demand.tags)) return false;
-  const Standing standing = standing_of(member, demand);
+  const WorkerHealth health = health_of(member, demand);
   // Without a better worker, waiting would gain nothing.
-  if (standing == best) return true;
-  if (standing == Standing::Failing && member.rests_until > now_) return false;
-  return standing <= demand.tolerated;
+  if (health == best) return true;
+  if (health == WorkerHealth::Failing && member.rests_until > now_) return false;
+  return health <= demand.tolerated;
 }
 
 // The worker with the fewest tasks is selected again in later rounds, because it gets no new tasks.
-void WorkerPool::drain_one(const Demand& demand, Standing best) {
+void WorkerPool::drain_one(const Demand& demand, WorkerHealth best) {
   const Members::value_type* emptiest = nullptr;
   for (const auto& entry : members_) {
     const Member& member = entry.second;

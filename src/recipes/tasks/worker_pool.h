@@ -19,7 +19,7 @@
 namespace witan::tasks {
 
 // How well a worker has done under this leader, from the best to the worst.
-enum class Standing : uint8_t {
+enum class WorkerHealth : uint8_t {
   Good,
   Doubtful,  // its last attempt has failed
   Failing,   // several tasks in a row have failed
@@ -29,9 +29,9 @@ enum class Standing : uint8_t {
 struct Demand {
   std::string worker{};  // selected by a program's rule; only `lost_on` counts besides
   std::vector<std::string> tags{};
-  std::string failed_on{};                 // the name of the worker of the last attempt; empty for a first attempt
-  Standing tolerated = Standing::Failing;  // the task waits for a full worker rather than go to a worse one
-  std::string lost_on{};                   // as in Record
+  std::string failed_on{};  // the name of the worker of the last attempt; empty for a first attempt
+  WorkerHealth tolerated = WorkerHealth::Failing;  // the task waits for a full worker rather than go to a worse one
+  std::string lost_on{};                           // as in Record
 
   friend auto operator<=>(const Demand&, const Demand&) = default;
 };
@@ -86,12 +86,12 @@ class WorkerPool {
   void change(const std::string& worker, Edit edit);
   // select() for a task whose worker the rule has named.
   const std::string* select_bound(const Demand& demand);
-  // The best standing among the workers with the tags, whether or not they have room.
-  Standing best_standing(const Demand& demand) const;
-  // Whether the member may get the task once it has room. `best` is the result of best_standing().
-  bool admits(const Member& member, const Demand& demand, Standing best) const;
+  // The best health among the workers with the tags, whether or not they have room.
+  WorkerHealth best_health(const Demand& demand) const;
+  // Whether the member may get the task once it has room. `best` is the result of best_health().
+  bool admits(const Member& member, const Demand& demand, WorkerHealth best) const;
   // Keeps later tasks of the round from one worker, so that the worker becomes idle for a task that runs alone.
-  void drain_one(const Demand& demand, Standing best);
+  void drain_one(const Demand& demand, WorkerHealth best);
 
   Members members_;
   std::set<std::pair<int64_t, std::string_view>> free_;  // the workers with room, by their negated room

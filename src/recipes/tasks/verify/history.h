@@ -1,4 +1,9 @@
-// check_tasks(): checks the committed history of one task queue, and what its programs were told. The rules:
+// check_tasks(): a checker of the simulation. Gets every stored version of every task of one queue, and checks each
+// pair of consecutive versions as a transition. Then compares what producers and handlers saw with these versions.
+//
+// An *assignment* is the key, under a worker's lease, that gives a task to the worker for one *attempt*. A manual retry
+// starts a new *generation*. A *tick* is a due time of a schedule. An *effect* is a handler's own write, which must
+// commit together with the completion of its task. The rules:
 //
 //   acknowledged  an acknowledged task exists, and is deleted only after its end
 //   once          a task that has ended changes only by a retry, which starts the next generation
@@ -48,7 +53,7 @@ struct TaskLife {
   uint64_t sequence = 0;
   int64_t max_attempts = 3;
   std::set<std::string> tags{};
-  std::vector<std::string> after{};
+  std::vector<std::string> after{};  // the ids of its dependencies
   bool is_delayed = false;
   bool needs_effect = false;  // the handler completes the task with a write of its own
   bool is_tick = false;       // the ids of ticks are in the order of their times
@@ -71,7 +76,7 @@ struct TaskSubmission {
 // One call of a handler.
 struct TaskCall {
   std::string id;
-  int64_t token = 0;
+  int64_t token = 0;  // the fencing token: the revision that assigned the task
   std::string data{};
   bool interrupted = false;  // failed, because its worker stops in order
 };
