@@ -21,7 +21,7 @@ int64_t number_of(const std::optional<Version>& version) { return version ? vers
 
 }  // namespace
 
-// Code::Unknown is a verdict, because it is the code of an Error that names none.
+// Code::Unknown counts as a final rejection, because an Error has that code if the parser sets none.
 bool is_temporary(const Error& error) {
   const Code code = error.code;
   return code == Code::Unavailable || code == Code::Timeout || code == Code::Exhausted || code == Code::Io;
@@ -31,39 +31,41 @@ Follower::Follower(client::Session& session, Keys keys, FollowerOptions options,
     : api_(session.api()), keys_(std::move(keys)), name_(std::move(options.name)),
       parse_timeout_(options.parse_timeout), handlers_(std::move(handlers)), stable_(std::move(options.initial)),
       unparsed_(std::move(options.unparsed)),
-      floor_(std::max({options.earlier_version, number_of(stable_), number_of(unparsed_)})),
+      min_version_(std::max({options.earlier_version, number_of(stable_), number_of(unparsed_)})),
       stored_(stable_ ? stable_->id : VersionId()), cache_warning_(std::move(options.cache_warning)),
       examination_timer_(api_.loop()), retry_timer_(api_.loop()), store_timer_(api_.loop()),
-      reporter_(session, keys_, options.token, [this] { step(); }),
+      reporter_(session, keys_, options.token, [this] { reconcile(); }),
       cache_(api_, keys_.history(), keys_.offer() + '\0',
              [this](const client::CacheUpdate& update) { on_update(update); }) {
   cache_.on_refusal([this](const Error& error) {
     read_error_ = error;
-    step();
+    reconcile();
   });
-  step();
+  reconcile();
 }
 
 void Follower::report_failure(int64_t number, std::string reason) {
   if (!used_ || used_->number != number) return;
   failure_ = {*used_, std::move(reason)};
-  step();
+  reconcile();
 }
 
 void Follower::clear_failure() {
   failure_.reset();
-  step();
+  reconcile();
 }
 
 void Follower::on_update(const client::CacheUpdate& update) {
-  // The error of a version's read stays during the pause before the next read.
-  if (!examining_ || parsing_) read_error_.reset();
+  // An update shows that the watch works again, but says nothing about a failed read of a version.
+  const bool is_fetching = examining_ && !parsing_;
+  if (!is_fetching) read_error_.reset();
   for (const auto& [item, deleted] : update.changes) {
     if (item.key() == keys_.history()) {
       Result<History> history = deleted ? History() : decode_history(item.value());
       history_warning_ = history ? "" : fmt::format("the key {} is unreadable", keys_.history());
       if (history) history_ = *std::move(history);
-      // An operator may have deleted the whole configuration, and a push asks only followers that have a report.
+      // An operator may have deleted the whole configuration. The report must then be written again, because a push
+      // asks only followers that have a report.
       if (deleted) reporter_.audit();
     } else if (item.key() == keys_.offer()) {
       const Result<Offer> offer = decode_offer(item.value());  // a deletion has no value
@@ -71,14 +73,14 @@ void Follower::on_update(const client::CacheUpdate& update) {
       if (offer) last_offer_ = offer->id;
     }
   }
-  step();
+  reconcile();
 }
 
 // ---- Selection ----------------------------------------------------------------------------------
 
-void Follower::step() {
-  const std::vector<VersionId> wanted = select();
-  forget();
+void Follower::reconcile() {
+  const std::vector<VersionId> wanted = select_stable();
+  drop_obsolete_results();
   if (!examining_) examine_next(wanted);
   if (is_canary()) {
     use(accepted_.at(offer_->id), true);
@@ -99,15 +101,20 @@ std::vector<VersionId> Follower::candidates() const {
   return ids;
 }
 
-std::vector<VersionId> Follower::select() {
+// Walks from the newest version to the first accepted one. `wanted` collects the versions on the way that the parser
+// has not finally rejected, because each of them could still replace the result.
+std::vector<VersionId> Follower::select_stable() {
   std::vector<VersionId> wanted;
   for (const VersionId& id : candidates()) {
-    // 1. The program has version 2. 2. It restarts, and the parser of version 2 runs out of time or memory. 3. The
-    // parser would accept version 1. Test: ConfigurationTest.TemporaryErrorAtARestartCausesNoOlderVersion
-    if (!wanted.empty() && id.number < floor_) continue;
+    // Prevents a downgrade by a temporary error:
+    //   1. The program has version 2.
+    //   2. The program restarts, and the parser runs out of time or memory on version 2.
+    //   3. The parser would accept version 1.
+    // Test: ConfigurationTest.TemporaryErrorAtARestartCausesNoOlderVersion
+    if (!wanted.empty() && id.number < min_version_) continue;
     if (const auto found = accepted_.find(id); found != accepted_.end()) stable_ = found->second;
     if (stable_ && stable_->id == id) {
-      floor_ = id.number;
+      min_version_ = id.number;
       unparsed_.reset();
       break;
     }
@@ -117,22 +124,25 @@ std::vector<VersionId> Follower::select() {
   return wanted;
 }
 
-void Follower::forget() {
+void Follower::drop_obsolete_results() {
   const auto offered = [this](const VersionId& id) { return offer_ && offer_->id == id; };
   std::erase_if(accepted_, [&](const auto& each) { return !offered(each.first); });
   std::erase_if(rejected_, [&](const auto& each) {
     const auto& [id, rejection] = each;
     const bool is_candidate = history_.contains(id) || (unparsed_ && unparsed_->id == id);
-    // The report keeps the reason after the end of an offer. A missing key is only the effect of that end.
+    // A rejection stays in the report after the push has failed, so that an operator can see the reason. An unreadable
+    // key is no such reason, because the end of an offer deletes the key of its version.
     const bool explains_last_offer = id == last_offer_ && rejection.kind != Rejection::Kind::Unreadable;
     return !is_candidate && !offered(id) && !explains_last_offer;
   });
 }
 
-// A canary needs a version to return to. A follower that has lost its lease returns at once, because it may be cut off
-// from the news that the push has failed.
+// A canary needs a stable version to return to. A follower that has lost its lease, and so its report, returns at once,
+// because it may be disconnected and would not notice a failure of the push.
 bool Follower::is_canary() const {
-  if (!offer_ || !stable_ || !accepted_.contains(offer_->id) || (failure_ && failure_->id == offer_->id)) return false;
+  if (!offer_ || !stable_ || !accepted_.contains(offer_->id)) return false;
+  if (failure_ && failure_->id == offer_->id) return false;
+  // The canaries are the followers with the lowest ids, among those that had a report when the push chose them.
   const client::Revision created = reporter_.created();
   return created != 0 && created <= offer_->chosen_at && reporter_.id() <= offer_->last_canary;
 }
@@ -156,22 +166,23 @@ void Follower::examine_next(std::vector<VersionId> wanted) {
   if (!next) return;
   const Instant now = api_.loop().now();
   if (next_at <= now) return fetch(*next);
-  retry_timer_.start(next_at - now, [this] { step(); });
+  retry_timer_.start(next_at - now, [this] { reconcile(); });
 }
 
 void Follower::fetch(const VersionId& id) {
   CHECK(!examining_);
   examining_ = id;
   if (unparsed_ && unparsed_->id == id) {
-    // In a later turn, because parse() can call step().
+    // The cache file has supplied the bytes. They are parsed in a later turn, because parse() can call reconcile().
     examination_timer_.start({}, [this, id, bytes = unparsed_->bytes] { parse(id, bytes); });
     return;
   }
   auto done = [this, id](Result<client::RangeResponse> response) {
     if (!response) {
+      // A failed read is no rejection. The examination stays open during the pause, so that no other read starts.
       read_error_ = response.error();
       examination_timer_.start(api_.pause(backoff_), [this] { end_examination(); });
-      return step();
+      return reconcile();
     }
     read_error_.reset();
     backoff_.reset();
@@ -214,8 +225,9 @@ void Follower::on_parsed(const VersionId& id, const Blob& bytes, Result<Parsed> 
     const Error& error = parsed.error();
     reject(id, is_temporary(error) ? Rejection::Kind::Temporary : Rejection::Kind::Final, error.message);
   }
+  // A late result must not end the examination of another version.
   if (examining_ == id && parsing_) return end_examination();
-  step();
+  reconcile();
 }
 
 void Follower::reject(const VersionId& id, Rejection::Kind kind, std::string reason) {
@@ -231,7 +243,7 @@ void Follower::end_examination() {
   examination_timer_.cancel();
   examining_.reset();
   parsing_ = false;
-  step();
+  reconcile();
 }
 
 // ---- Effects ------------------------------------------------------------------------------------
@@ -247,7 +259,7 @@ void Follower::use(const Version& version, bool canary) {
   announced_ = version.id;
   handlers_.announce(version, guard_.wrap([this] {
     announcing_ = false;
-    step();
+    reconcile();
   }));
 }
 
@@ -262,11 +274,12 @@ void Follower::store() {
     if (!written) {
       api_.troubles().on_refusal(written.error());
       store_timer_.start(kRepairPause, [this] {
+        // Makes store() write the same version again.
         stored_ = {};
         store();
       });
     }
-    step();
+    reconcile();
   }));
 }
 
@@ -279,36 +292,37 @@ Report Follower::report() const {
                 .problem = problem(),
                 .warning = history_warning_.empty() ? cache_warning_ : history_warning_,
                 .left = false};
-  const bool objects = offer_ && report.problem && report.problem->id == offer_->id;
-  if (offer_ && !objects && accepted_.contains(offer_->id)) report.accepts = offer_->id;
+  const bool rejects_offer = offer_ && report.problem && report.problem->id == offer_->id;
+  if (offer_ && !rejects_offer && accepted_.contains(offer_->id)) report.accepts = offer_->id;
   return report;
 }
 
 std::optional<Problem> Follower::problem() const {
-  const auto with = [this](const VersionId& id) -> std::optional<Problem> {
+  const auto problem_with = [this](const VersionId& id) -> std::optional<Problem> {
     if (const auto found = rejected_.find(id); found != rejected_.end()) return Problem{id, found->second.reason};
     return failure_ && failure_->id == id ? failure_ : std::nullopt;
   };
   std::optional<Problem> found;
-  if (offer_) found = with(offer_->id);
-  if (!found && !history_.versions.empty()) found = with(history_.versions.front().id);
-  if (!found && used_) found = with(*used_);
-  if (!found && last_offer_.number > used_.value_or(VersionId()).number) found = with(last_offer_);
+  if (offer_) found = problem_with(offer_->id);
+  if (!found && !history_.versions.empty()) found = problem_with(history_.versions.front().id);
+  if (!found && used_) found = problem_with(*used_);
+  if (!found && last_offer_.number > used_.value_or(VersionId()).number) found = problem_with(last_offer_);
   return found;
 }
 
+// Code::Timeout means "not yet": the message is the explanation for a caller whose wait ends now.
 Result<> Follower::readiness(const std::vector<VersionId>& wanted) const {
   if (read_error_ && (read_error_->code == Code::Refused || read_error_->code == Code::Invalid)) return *read_error_;
   const bool examined = std::ranges::all_of(wanted, [this](const VersionId& id) { return rejected_.contains(id); });
   if (read_error_ && (cache_.revision() == 0 || !examined)) return fail(Code::Timeout, read_error_->message);
   if (cache_.revision() == 0) return fail(Code::Timeout, "no server has answered");
   if (!examined) return fail(Code::Timeout, "the active version is not parsed yet");
-  std::string reason = missing();
+  std::string reason = reason_not_ready();
   if (!reason.empty()) return fail(Code::Timeout, std::move(reason));
   return {};
 }
 
-std::string Follower::missing() const {
+std::string Follower::reason_not_ready() const {
   if (stable_) {
     if (storing_) return "the cache file is not written yet";
     return reporter_.created() == 0 ? "the report of this program is not written yet" : "";

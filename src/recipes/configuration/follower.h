@@ -1,4 +1,12 @@
-// Follower: selects the version of a configuration that one program uses, answers offers, and reports both.
+// Follower: the receiving side of a configuration that is pushed to many programs. Selects the version that one program
+// uses.
+//
+// A push (push.h) resembles a two-phase commit. It first publishes a version as the *offer*. Each follower *examines*
+// the offer: it reads the bytes and runs the program's parser. The follower writes the *verdict* to its *report*, a key
+// under its lease. If all accept, the push *activates* the version by adding it to the *history*. Before that, the push
+// may let some followers, the *canaries*, use the offer on trial.
+//
+// Each event only updates fields and calls reconcile(). docs/internals/formats/configuration.md describes the keys.
 #pragma once
 
 #include <cstddef>
@@ -34,12 +42,12 @@ struct Version {
 // Whether an error of the parser describes the state of the machine, and so gives no verdict on the version.
 bool is_temporary(const Error& error);
 
-// Counts as newer than each version.
+// For FollowerOptions::earlier_version, if the number is unknown. Counts as newer than each version.
 inline constexpr int64_t kUnknownVersion = kMaxNumber + 1;
 
 struct FollowerOptions {
   std::string name;    // of the program
-  uint64_t token = 0;  // random
+  uint64_t token = 0;  // random; part of the key of the report
   Duration parse_timeout = seconds(10);
   std::optional<Version> initial{};  // from the cache file, or the fallback
   std::string cache_warning{};       // why the cache file was not used
@@ -104,13 +112,13 @@ class Follower {
   // Takes a new history or offer.
   void on_update(const client::CacheUpdate& update);
   // Derives all actions from the present state.
-  void step();
+  void reconcile();
   // The versions that may become stable_, the best one first.
   std::vector<VersionId> candidates() const;
   // Sets stable_ to the best candidate that is accepted. Returns the better candidates without a verdict, in order.
-  std::vector<VersionId> select();
+  std::vector<VersionId> select_stable();
   // Drops the results for versions that cannot be selected any more.
-  void forget();
+  void drop_obsolete_results();
   // Whether the program must use the offer now.
   bool is_canary() const;
 
@@ -133,10 +141,10 @@ class Follower {
   Report report() const;
   // The most urgent problem: with the offer, the active version, the version in use, or a newer offer that has ended.
   std::optional<Problem> problem() const;
-  // The argument of Handlers::on_readiness. `wanted` is the result of select().
+  // The argument of Handlers::on_readiness. `wanted` is the result of select_stable().
   Result<> readiness(const std::vector<VersionId>& wanted) const;
   // The reason why a follower that has examined all candidates is not ready; empty if the follower is ready.
-  std::string missing() const;
+  std::string reason_not_ready() const;
 
   client::Api& api_;
   const Keys keys_;
@@ -146,19 +154,19 @@ class Follower {
 
   History history_;  // the last readable one
   std::optional<Offer> offer_;
-  VersionId last_offer_;
+  VersionId last_offer_;  // stays after the end of the offer
   std::string history_warning_;
   std::optional<Error> read_error_;  // of the last read, if it has failed
 
-  std::optional<Version> stable_;    // the version to use outside a canary
-  std::optional<Version> unparsed_;  // of FollowerOptions, until a version is selected
-  int64_t floor_;                    // while a better candidate is undecided, no version below this number is selected
-  std::map<VersionId, Version> accepted_;    // between two steps: only the offer
+  std::optional<Version> stable_;            // the version to use outside a canary
+  std::optional<Version> unparsed_;          // of FollowerOptions, until a version is selected
+  int64_t min_version_;                      // no older version is selected while a better candidate is undecided
+  std::map<VersionId, Version> accepted_;    // after reconcile(): only the offer
   std::map<VersionId, Rejection> rejected_;  // only candidates, and last_offer_
-  std::optional<Problem> failure_;
-  std::optional<VersionId> examining_;  // is being read or parsed
-  bool parsing_ = false;                // examining_ was read
-  size_t parsers_ = 0;                  // calls of Handlers::parse without a result
+  std::optional<Problem> failure_;           // from report_failure()
+  std::optional<VersionId> examining_;       // is being read or parsed
+  bool parsing_ = false;                     // examining_ was read
+  size_t parsers_ = 0;                       // calls of Handlers::parse without a result
 
   std::optional<VersionId> used_;
   bool canary_ = false;  // used_ is the offer

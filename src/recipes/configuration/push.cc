@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "foundation/base/check.h"
 #include "foundation/base/planted.h"
 #include "foundation/wire/json.h"
 #include "recipes/configuration/inspect.h"
@@ -17,7 +18,8 @@ using client::CompareResult;
 
 constexpr Duration kProgressInterval = seconds(1);
 // The time for the other answers after a rejection, so that the result shows who accepts the version.
-constexpr Duration kLastAnswers = seconds(1);
+constexpr Duration kWaitForLastAnswers = seconds(1);
+// After this time without a lease, take_lease() asks the servers for the reason.
 constexpr Duration kProbeDelay = milliseconds(500);
 
 Result<> validate(const PushRequest& request) {
@@ -31,11 +33,11 @@ Result<> validate(const PushRequest& request) {
   return {};
 }
 
-bool may_pass(const Error& error) { return error.code == Code::Unavailable || !client::certainly_not_done(error); }
+bool is_retryable(const Error& error) { return error.code == Code::Unavailable || !client::certainly_not_done(error); }
 
-// A failed read has changed nothing.
-Error after_read(Error error) {
-  if (may_pass(error)) error.code = Code::Unavailable;
+// A failed read has changed nothing, so its error must not be Unknown, which means that the version may be active.
+Error as_read_error(Error error) {
+  if (is_retryable(error)) error.code = Code::Unavailable;
   return error;
 }
 
@@ -49,15 +51,15 @@ Push::Push(client::Api& api, Keys keys, PushRequest request, Function<void(const
   pause_.start(Duration::zero(), [this] { start(); });
 }
 
-void Push::cancel() { end({Code::Refused, "the push was stopped"}); }
+void Push::cancel() { abort({Code::Refused, "the push was stopped"}); }
 
 void Push::start() {
-  if (auto valid = validate(request_); !valid) return end(std::move(valid).error());
+  if (auto valid = validate(request_); !valid) return abort(std::move(valid).error());
   if (!request_.restore) return take_lease();
   read_version(api_, keys_, *request_.restore, Default::Previous, request_.request_timeout,
                guard_.wrap([this](Result<StoredVersion> old) {
                  if (ending_) return;
-                 if (!old) return end(after_read(std::move(old).error()));
+                 if (!old) return abort(as_read_error(std::move(old).error()));
                  request_.restore = old->number;
                  request_.bytes = std::move(old->bytes);
                  take_lease();
@@ -71,37 +73,38 @@ void Push::take_lease() {
   setup_timer_.start(kProbeDelay, [this] {
     api_.grant({.ttl = 1, .use_reserve = session_->uses_reserve()}, request_.request_timeout,
                guard_.wrap([this](const auto& probe) {
-                 if (!probe && !may_pass(probe.error()) && lease_ == 0) end(probe.error());
+                 if (!probe && !is_retryable(probe.error()) && lease_ == 0) abort(probe.error());
                }));
   });
   session_->with_lease(request_.request_timeout, [this](const Result<client::LeaseId>& lease) {
     if (ending_) return;
-    if (!lease) return end(lease.error());
+    if (!lease) return abort(lease.error());
     setup_timer_.cancel();
     lease_ = *lease;
-    const auto on_lost = [this](client::LeaseId) { end({Code::Unavailable, "the push has lost its lease"}); };
+    const auto on_lost = [this](client::LeaseId) { abort({Code::Unavailable, "the push has lost its lease"}); };
     session_->listen({.on_lost = on_lost, .on_granted = {}, .on_renewed = {}});
-    follow();
+    start_watch();
   });
 }
 
 // ---- The view -----------------------------------------------------------------------------------
 
-// A client::Cache does not keep the leases of keys, which tell live followers from foreign keys.
-void Push::follow() {
+// A client::Cache would not do, because it omits the leases of keys. Only a report with a lease belongs to a running
+// follower.
+void Push::start_watch() {
   // Only the first listing has a time limit, so that a push without servers fails soon.
   setup_timer_.start(request_.request_timeout, [this] {
-    end({Code::Unavailable, fmt::format("no server has sent the state of {} in time", keys_.name())});
+    abort({Code::Unavailable, fmt::format("no server has sent the state of {} in time", keys_.name())});
   });
   client::RangeFollower::Handlers handlers;
   handlers.on_change = [this](const client::Event& event) { apply(event); };
   handlers.on_current = [this] { on_current(); };
   handlers.on_stale = [this] {
     stale_ = true;
-    follower_->restart();
+    watch_->restart();
   };
-  handlers.on_error = [this](const Error& error) { end(error); };
-  follower_.emplace(api_, keys_.state(), client::prefix_end(keys_.state()), std::move(handlers));
+  handlers.on_error = [this](const Error& error) { abort(error); };
+  watch_.emplace(api_, keys_.state(), client::prefix_end(keys_.state()), std::move(handlers));
 }
 
 void Push::drop_stale_view() {
@@ -120,8 +123,8 @@ void Push::on_current() {
     phase_timer_.start(request_.patience, [this] { on_timeout(); });
     progress_timer_.start(kProgressInterval, [this] { report_progress(); });
   }
-  revision_ = follower_->revision();
-  step();
+  revision_ = watch_->revision();
+  advance();
 }
 
 void Push::apply(const client::Event& event) {
@@ -143,25 +146,25 @@ void Push::apply(const client::Event& event) {
 
 // ---- Phases -------------------------------------------------------------------------------------
 
-// Derives the next write from the view.
-void Push::step() {
-  if (ending_ || sending_ || !follower_->is_current() || revision_ < needed_) return;
-  if (!history_) return end(history_.error());
-  const bool offered = offer_key_.lease == lease_;
-  if (phase_ == Phase::Waiting && offered) {
+void Push::advance() {
+  if (ending_ || sending_ || !watch_->is_current() || revision_ < min_revision_) return;
+  if (!history_) return abort(history_.error());
+  const bool owns_offer = offer_key_.lease == lease_;
+  if (phase_ == Phase::Waiting && owns_offer) {
     tally_.set_version(offer_.id);
     enter(Phase::Offering);
   }
+  // The activation has committed, although its response was lost.
   if (phase_ != Phase::Spreading && open_activations_ > 0 && history_->contains(offer_.id)) enter(Phase::Spreading);
   if (phase_ == Phase::Spreading) {
     if (!history_->contains(offer_.id) || tally_.counts().finished == tally_.size()) finish({});
   } else if (phase_ == Phase::Waiting) {
-    // An offer without a lease is a foreign key, and is replaced.
+    // The offer is absent, or has no lease and so belongs to no running push.
     if (offer_key_.lease == 0) make_offer(*history_);
-  } else if (offered) {
+  } else if (owns_offer) {
     collect_answers();
   } else {
-    end({Code::Unavailable, fmt::format("the key {} was deleted during the push", keys_.offer())});
+    abort({Code::Unavailable, fmt::format("the key {} was deleted during the push", keys_.offer())});
   }
 }
 
@@ -171,19 +174,20 @@ void Push::enter(Phase phase) {
   report_progress();
 }
 
+// The end of Observing is the normal end of the canary time. In Spreading, abort() reports a success.
 void Push::on_timeout() {
   if (phase_ == Phase::Observing) {
     offer_.confirm = true;
     enter(Phase::Confirming);
-    return step();
+    return advance();
   }
   const std::string limit = wire::duration_text(request_.patience);
   if (phase_ == Phase::Waiting && offer_key_.lease != 0) {
-    return end({Code::Refused, fmt::format("another push of {} has not ended within {}", keys_.name(), limit)});
+    return abort({Code::Refused, fmt::format("another push of {} has not ended within {}", keys_.name(), limit)});
   }
   const std::string silent = phase_ == Phase::Waiting ? "" : tally_.silent(offer_.confirm);
-  if (silent.empty()) return end({Code::Unavailable, fmt::format("no write of the push succeeded within {}", limit)});
-  end({Code::Refused, fmt::format("no answer to version {} within {} from {}", offer_.id.number, limit, silent)});
+  if (silent.empty()) return abort({Code::Unavailable, fmt::format("no write of the push succeeded within {}", limit)});
+  abort({Code::Refused, fmt::format("no answer to version {} within {} from {}", offer_.id.number, limit, silent)});
 }
 
 void Push::report_progress() {
@@ -203,7 +207,7 @@ void Push::report_progress() {
 
 void Push::make_offer(History history) {
   if (history.last == kMaxNumber) {
-    return end({Code::Exhausted, fmt::format("all version numbers are used: delete the key {}", keys_.history())});
+    return abort({Code::Exhausted, fmt::format("all version numbers are used: delete the key {}", keys_.history())});
   }
   offer_.id = VersionId::of(++history.last, request_.bytes);
   client::TxnRequest request = if_unchanged();
@@ -218,14 +222,16 @@ void Push::collect_answers() {
   const Tally::Counts& counts = tally_.counts();
   if (!objection_ && (counts.objecting > 0 || tally_.lost_canary())) {
     objection_ = {Code::Refused, tally_.objection()};
-    phase_timer_.start(kLastAnswers, [this, error = *objection_] { end(error); });
+    phase_timer_.start(kWaitForLastAnswers, [this, error = *objection_] { abort(error); });
   }
   if (objection_) {
-    if (phase_ != Phase::Offering || counts.accepting + counts.objecting == tally_.size()) end(*objection_);
+    // A push with canaries ends at once, because they are using the bad version.
+    if (phase_ != Phase::Offering || counts.accepting + counts.objecting == tally_.size()) abort(*objection_);
     return;
   }
   const bool accepted = counts.accepting == tally_.size();
   if (phase_ == Phase::Offering && accepted && request_.canary_percent > 0) {
+    // The percentage is cleared, so that the canaries are chosen only once.
     offer_.last_canary = tally_.choose_canaries(std::exchange(request_.canary_percent, 0));
     if (counts.canaries > 0) {
       offer_.chosen_at = revision_;
@@ -233,6 +239,7 @@ void Push::collect_answers() {
     }
   }
   if (phase_ == Phase::Starting && counts.finished_canaries == counts.canaries) enter(Phase::Observing);
+  // Publishes the choice of the canaries, or the request to confirm.
   if (std::string value = encode(offer_); value != offer_key_.value) {
     client::TxnRequest request = if_unchanged();
     request.success = {{client::PutRequest{.key = keys_.offer(), .value = std::move(value), .lease = lease_}}};
@@ -245,7 +252,7 @@ void Push::collect_answers() {
 void Push::activate(History history) {
   const int64_t number = offer_.id.number;
   if (history.last != number || history.find(number) != nullptr) {
-    return end({Code::Refused, fmt::format("the key {} was changed during the push", keys_.history())});
+    return abort({Code::Refused, fmt::format("the key {} was changed during the push", keys_.history())});
   }
   history.versions.insert(history.versions.begin(), {.id = offer_.id,
                                                      .size = request_.bytes.size(),
@@ -256,9 +263,9 @@ void Push::activate(History history) {
   history.versions.resize(std::min(history.versions.size(), kKeptVersions));
   client::TxnRequest request = if_unchanged();
   // No follower has joined or changed its answer since the view. A follower that has gone does not matter.
-  Compare no_news = Compare::mod_revision(keys_.reports(), CompareResult::Less, revision_ + 1);
-  no_news.range_end = client::prefix_end(keys_.reports());
-  if (!planted(Bug::ActivationIgnoresNewcomer)) request.compare.push_back(std::move(no_news));
+  Compare reports_unchanged = Compare::mod_revision(keys_.reports(), CompareResult::Less, revision_ + 1);
+  reports_unchanged.range_end = client::prefix_end(keys_.reports());
+  if (!planted(Bug::ActivationIgnoresNewcomer)) request.compare.push_back(std::move(reports_unchanged));
   const std::string oldest = keys_.version(history.versions.back().id.number);
   request.success = {{client::PutRequest{.key = keys_.history(), .value = encode(history)}},
                      {client::PutRequest{.key = keys_.version(number), .value = request_.bytes}},  // without the lease
@@ -278,8 +285,11 @@ client::TxnRequest Push::if_unchanged() const {
           .use_reserve = session_->uses_reserve()};
 }
 
-// The view covers all compared keys, so a change of the view follows each failed compare.
+// A failed write is not repeated as it is: advance() derives a new one. After a commit, advance() waits until the view
+// has that revision. After a failed compare, any newer view will do, and must come, because all compared keys are
+// watched.
 void Push::send(const client::TxnRequest& request, Write write) {
+  CHECK(!sending_, "a push has two writes in flight");
   sending_ = true;
   const bool activation = write == Write::Activation;
   if (activation) ++open_activations_;
@@ -287,14 +297,14 @@ void Push::send(const client::TxnRequest& request, Write write) {
     const bool failed = response ? !response->succeeded : client::certainly_not_done(response.error());
     if (activation && failed) --open_activations_;
     if (ending_) return;
-    if (!response && !may_pass(response.error())) return end(response.error());
+    if (!response && !is_retryable(response.error())) return abort(response.error());
     if (response) {
-      needed_ = failed ? basis + 1 : response->header.revision;
+      min_revision_ = failed ? basis + 1 : response->header.revision;
       if (activation && !failed) enter(Phase::Spreading);
     }
     pause_.start(response ? Duration::zero() : api_.pause(backoff_), [this] {
       sending_ = false;
-      step();
+      advance();
     });
   };
   api_.txn(request, request_.request_timeout, guard_.wrap(std::move(done)));
@@ -302,7 +312,7 @@ void Push::send(const client::TxnRequest& request, Write write) {
 
 // ---- The end ------------------------------------------------------------------------------------
 
-void Push::end(Error error) {
+void Push::abort(Error error) {
   if (ending_) return;
   ending_ = true;
   phase_timer_.cancel();
@@ -331,15 +341,17 @@ void Push::withdraw(const Error& error, Instant deadline) {
 }
 
 Result<> Push::outcome_in(const client::TxnResponse& withdrawal, const Error& error) const {
+  // The offer still existed, and an activation would have deleted the offer.
   if (withdrawal.succeeded) return error;
   const client::RangeResponse* read = withdrawal.range(0);
   if (read == nullptr || read->kvs.empty()) return unknown_outcome();
   const Result<History> history = history_in(read->kvs.front());
   if (!history) return unknown_outcome();
   if (history->contains(offer_.id)) return {};
-  const bool dropped =
+  // Later pushes may have moved the version out of the bounded history.
+  const bool may_be_trimmed =
       history->versions.size() == kKeptVersions && history->versions.back().id.number > offer_.id.number;
-  return dropped ? unknown_outcome() : error;
+  return may_be_trimmed ? unknown_outcome() : error;
 }
 
 Error Push::unknown_outcome() const {
@@ -352,9 +364,9 @@ void Push::finish(Result<> outcome) {
   phase_timer_.cancel();
   progress_timer_.cancel();
   setup_timer_.cancel();
-  // A timer, because the session or the follower may be calling, and because cancel() must return before `done` runs.
+  // A timer, because the session or the watch may be calling, and because cancel() must return before `done` runs.
   pause_.start(Duration::zero(), [this, outcome = std::move(outcome)] {
-    follower_.reset();
+    watch_.reset();
     if (session_) session_->close();
     done_({.outcome = outcome,
            .version = phase_ == Phase::Waiting ? VersionId() : offer_.id,

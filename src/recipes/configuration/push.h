@@ -1,4 +1,15 @@
 // Push: offers one version to the followers of a configuration, and activates the version if all of them accept it.
+//
+// The *followers* are the programs that use the configuration (follower.h). A push resembles a two-phase commit through
+// keys (docs/internals/formats/configuration.md):
+//
+//   1. The push writes the version and the *offer*. The offer's key is also the lock against other pushes.
+//   2. Each follower parses the version, and votes in its *report*.
+//   3. Optionally some followers, the *canaries*, use the version for a time.
+//   4. One transaction *activates* the version: it adds the version to the *history*, if no vote has changed.
+//
+// The push watches these keys, and derives each write from its local copy, the *view*. The view also shows whether a
+// write with a lost response has committed.
 #pragma once
 
 #include <cstddef>
@@ -21,13 +32,13 @@ namespace witan::configuration {
 
 struct PushRequest {
   std::string bytes{};
-  std::optional<int64_t>
-      restore{};  // pushes the bytes of this version instead; 0: of the version before the active one
+  // For a rollback: pushes the bytes of this version instead. 0 means the version before the active one.
+  std::optional<int64_t> restore{};
   std::string author{};
   std::string note{};
   int canary_percent = 0;
   Duration canary_time = seconds(10);
-  Duration patience = seconds(30);  // for each phase except Observing
+  Duration patience = seconds(30);  // the timeout of each phase except Observing
   Duration ttl = seconds(10);
   Duration request_timeout = seconds(5);
 };
@@ -72,31 +83,40 @@ class Push {
   void cancel();
 
  private:
+  // Validates the request, and reads the old version for a rollback.
   void start();
   void take_lease();
   // Starts to read and watch the keys of the view.
-  void follow();
+  void start_watch();
   // Empties a stale view when the first result of the next listing arrives, so that the reports stay during an outage.
   void drop_stale_view();
   // Starts the timers with the first complete view, and takes the next step with each.
   void on_current();
   void apply(const client::Event& event);
 
-  void step();
+  // Derives the next phase or write from the view. Does nothing while a write is in flight or the view is outdated.
+  void advance();
   void enter(Phase phase);
   void on_timeout();
   void report_progress();
+  // Takes the next version number, and writes the offer and the version under the lease.
   void make_offer(History history);
+  // Evaluates the reports while the offer exists: aborts, moves through the canary phases, or activates.
   void collect_answers();
   void activate(History history);
+  // Returns a transaction that requires the history and the offer to be as in the view.
   client::TxnRequest if_unchanged() const;
   enum class Write : uint8_t { Offer, Activation };
   void send(const client::TxnRequest& request, Write write);
 
-  void end(Error error);
+  // Ends the push early. The outcome is still a success if the version turns out to be active.
+  void abort(Error error);
+  // Deletes the own offer. Retries until `deadline` only while an activation may have committed.
   void withdraw(const Error& error, Instant deadline);
+  // Decides from the response to withdraw() whether an activation without a response has committed.
   Result<> outcome_in(const client::TxnResponse& withdrawal, const Error& error) const;
   Error unknown_outcome() const;
+  // Releases the lease and calls `done`.
   void finish(Result<> outcome);
 
   client::Api& api_;
@@ -107,21 +127,21 @@ class Push {
   std::optional<client::Session> session_;
   client::LeaseId lease_ = 0;
 
-  // The view: the keys below Keys::state(), which are those of revision_ while the follower is current.
+  // The view: the keys below Keys::state(), which are those of revision_ while watch_ is current.
   client::Revision revision_ = 0;  // 0: the first listing is in progress
   bool stale_ = false;
   client::KeyValue history_key_;
   Result<History> history_;  // in history_key_
   client::KeyValue offer_key_;
-  Tally tally_;
-  std::optional<client::RangeFollower> follower_;
+  Tally tally_;  // the reports, and the counts of their votes
+  std::optional<client::RangeFollower> watch_;
 
   Phase phase_ = Phase::Waiting;
-  Offer offer_;                     // the value that the key should have
-  std::optional<Error> objection_;  // the push waits a moment for the other answers, and then ends
-  client::Revision needed_ = 1;     // older views are known to be outdated
-  bool sending_ = false;            // a write or the pause after it is in progress
-  size_t open_activations_ = 0;     // were sent, and have not certainly failed
+  Offer offer_;                        // the value that the key should have
+  std::optional<Error> objection_;     // the push waits a moment for the other answers, and then ends
+  client::Revision min_revision_ = 1;  // older views are known to be outdated
+  bool sending_ = false;               // a write or the pause after it is in progress
+  size_t open_activations_ = 0;        // were sent, and have not certainly failed
   bool ending_ = false;
 
   env::Timer phase_timer_;

@@ -17,6 +17,7 @@ constexpr std::array kCounts = {&Counts::accepting, &Counts::objecting,         
 
 }  // namespace
 
+// The contribution of one report: each count is 0 or 1.
 Counts Tally::counts_of(const std::string& id, const Report& report) const {
   const bool objects = report.problem && report.problem->id == version_;
   const bool beyond = version_.number > 0 && report.uses && report.uses->number > version_.number;

@@ -1,4 +1,7 @@
 // Tally: counts the answers of the followers to one push. A changed report costs logarithmic time.
+//
+// A push offers a version of a configuration, and each follower answers in its *report* (push.h). The *canaries* use
+// the version before the others, and *confirm* after the trial that they still run.
 #pragma once
 
 #include <cstddef>
