@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "foundation/base/check.h"
 #include "foundation/base/planted.h"
 #include "foundation/env/address.h"
 
@@ -13,6 +14,7 @@ namespace {
 
 // Bounds the load that the retries of one call add to a group that is overloaded as a whole.
 constexpr size_t kMaxAttempts = 8;
+// For a call to one named member.
 // The second attempt gets a new connection, in case the first one was closed while the call was on its way.
 constexpr size_t kAttemptsById = 2;
 
@@ -23,6 +25,8 @@ bool may_retry(const CallSpec& spec, const Outcome& outcome) {
   if (outcome.fate == Fate::Unknown) {
     return code != Code::Timeout && (spec.idempotent || planted(Bug::UnknownCallRepeated));
   }
+  // The call did not run. The same member is worth a retry only if it was unavailable. Another member may accept any
+  // call that is valid.
   return spec.target == CallSpec::Target::Member ? code == Code::Unavailable : code != Code::Invalid;
 }
 
@@ -44,15 +48,15 @@ Error Caller::too_many_calls() {
 // ---- Views --------------------------------------------------------------------------------------
 
 void Caller::apply(const std::vector<Event>& events) {
-  bool changed = false;
+  bool view_changed = false;
   for (const Event& event : events) {
-    changed = changed || event.kind != Event::Kind::Broadcast;
+    view_changed = view_changed || event.kind != Event::Kind::Broadcast;
     for (const uint64_t link : directory_.apply(event)) {
       if (const auto found = links_.find(link); found != links_.end()) found->second->retire();
     }
   }
-  if (!changed) return;
-  plan_moves();
+  if (!view_changed) return;
+  schedule_orphan_moves();
   // The first view is fresh, so a brief wait has no lag to wait for.
   const bool first = !std::exchange(has_view_, true);
   for (const CallId id : wait_ids()) {
@@ -84,7 +88,9 @@ CallId Caller::await_view(ViewWait wait, Function<void(Result<>)> done) {
 }
 
 void Caller::add_wait(CallId id, Instant deadline, Wait wait) {
-  if (has_view_ ? wait.satisfied() : refusal_.has_value()) {
+  const bool is_decided = has_view_ ? wait.satisfied() : refusal_.has_value();
+  if (is_decided) {
+    // Posted, because a callback must not run inside the call that started the operation.
     loop_.post(guard_.wrap([this, id] { end_wait(id); }));
   } else {
     if (has_view_ && wait.brief) deadline = std::min(deadline, loop_.now() + kViewLag);
@@ -119,11 +125,12 @@ CallId Caller::call(CallSpec spec, Function<void(Answer)> done) {
   const CallId id = ++last_id_;
   Call& call = calls_.emplace_hint(calls_.end(), id, Call{.spec = std::move(spec), .done = std::move(done)})->second;
   const size_t bytes = call.spec.body.size() + kOverhead;
-  if (unanswered_ + bytes > kMaxUnanswered) {
+  if (unanswered_bytes_ + bytes > kMaxUnanswered) {
     call.timer = loop_.call_at(loop_.now(), [this, id] { finish(id, {Fate::NotRun, too_many_calls()}); });
     return id;
   }
-  unanswered_ += call.bytes = bytes;
+  call.bytes = bytes;
+  unanswered_bytes_ += bytes;
   Directory::Entry* entry = choose(call);
   if (entry != nullptr && loop_.now() < call.spec.deadline) {
     attempt(id, call, *entry);
@@ -156,6 +163,7 @@ Directory::Entry* Caller::choose(const Call& call) {
 }
 
 void Caller::attempt(CallId id, Call& call, Directory::Entry& entry) {
+  // All attempts share one deadline.
   if (call.timer == 0) call.timer = loop_.call_at(call.spec.deadline, [this, id] { expire(id); });
   const CallRequest request{.group = identity_.group,
                             .to = entry.member.id,
@@ -175,6 +183,7 @@ Link& Caller::link_to(Directory::Entry& entry) {
   entry.link = ++last_link_;
   Link::Handlers handlers;
   handlers.on_outcome = [this](CallId id, Outcome outcome) { on_outcome(id, std::move(outcome)); };
+  // The erasure is posted, because a link must not be destroyed inside its own callback.
   handlers.on_end = [this, link = entry.link] { loop_.post(guard_.wrap([this, link] { links_.erase(link); })); };
   const env::Address address = *env::parse_address(entry.member.address);
   return *(links_[entry.link] = std::make_unique<Link>(loop_, network_, address, std::move(handlers)));
@@ -185,10 +194,11 @@ void Caller::end_attempt(Call& call, const Outcome& outcome) {
   call.link = 0;
   Directory::Entry* entry = directory_.find(call.member);
   if (entry == nullptr || entry->member.incarnation != call.incarnation) return;
-  // An edit of a member's key replaces the entry, but not the incarnation.
+  // The counter may be 0 already, because an edit of a member's key resets the entry within one incarnation.
   entry->calls -= std::min<size_t>(entry->calls, 1);
   if (outcome.fate == Fate::Ran) return;
   const Code code = outcome.result.error().code;
+  // Target::Any avoids busy members. Target::Key avoids only members that are down, so that keys move rarely.
   const bool down = code == Code::Unavailable || code == Code::Unknown;
   if (down || code == Code::Exhausted || code == Code::Timeout) entry->busy_until = loop_.now() + kAvoidance;
   if (down) entry->down_until = entry->busy_until;
@@ -198,7 +208,7 @@ void Caller::on_outcome(CallId id, Outcome outcome) {
   Call& call = calls_.at(id);
   end_attempt(call, outcome);
   if (may_retry(call.spec, outcome) && loop_.now() < call.spec.deadline) {
-    call.in_doubt = call.in_doubt || outcome.fate == Fate::Unknown;
+    call.may_have_run = call.may_have_run || outcome.fate == Fate::Unknown;
     call.tried.push_back(call.member);
     if (Directory::Entry* next = choose(call)) return attempt(id, call, *next);
   }
@@ -211,7 +221,7 @@ bool Caller::is_orphan(const Call& call) {
   return entry == nullptr || entry->member.incarnation != call.incarnation;
 }
 
-void Caller::plan_moves() {
+void Caller::schedule_orphan_moves() {
   std::vector<CallId> orphans;
   for (const auto& [id, call] : calls_) {
     if (is_orphan(call)) orphans.push_back(id);
@@ -226,11 +236,12 @@ void Caller::move_orphan(CallId id) {
   const auto found = calls_.find(id);
   if (found == calls_.end() || !is_orphan(found->second)) return;
   Call& call = found->second;
+  // choose() must count the present attempt as failed. That is undone if the call stays with its member.
   call.tried.push_back(call.member);
   Directory::Entry* next = loop_.now() < call.spec.deadline ? choose(call) : nullptr;
   if (next == nullptr) return call.tried.pop_back();
   const bool was_sent = links_.at(call.link)->abandon(id);
-  call.in_doubt = call.in_doubt || was_sent;
+  call.may_have_run = call.may_have_run || was_sent;
   attempt(id, call, *next);
 }
 
@@ -250,13 +261,16 @@ void Caller::expire(CallId id) {
 
 void Caller::finish(CallId id, Outcome outcome) {
   auto node = calls_.extract(id);
+  CHECK(!node.empty(), "a call ends twice");
   Call& call = node.mapped();
+  CHECK(call.bytes <= unanswered_bytes_);
   loop_.cancel(call.timer);
-  unanswered_ -= call.bytes;
+  unanswered_bytes_ -= call.bytes;
   if (!outcome.result && !call.member.empty()) {
     Error& error = outcome.result.error();
     error.message = fmt::format("member {} {}", call.member, error.message);
-    if (call.in_doubt && outcome.fate != Fate::Unknown && error.code != Code::Unknown) {
+    // The error of the last attempt must not hide that an earlier attempt may have had an effect.
+    if (call.may_have_run && outcome.fate != Fate::Unknown && error.code != Code::Unknown) {
       outcome = {Fate::Unknown, Error{Code::Unknown, error.message + "; an earlier attempt may have run"}};
     }
   }

@@ -1,4 +1,9 @@
-// Caller: calls the members of a group, from the last known view (rules G2 to G4).
+// Caller: an RPC client with load balancing and retries, for the members of a group.
+//
+// The servers supply only the *view*: the list of the members and their addresses. A call goes directly to a member
+// over a *link*, a gRPC connection, so calls continue from the last view while no server answers. Each *attempt* of a
+// call ends with a Fate: the handler ran, did not run, or may have run. The fate decides about a retry. The guarantees
+// are G2 to G4 of docs/reference/guarantees/messages.md.
 #pragma once
 
 #include <cstddef>
@@ -23,6 +28,7 @@
 namespace witan::messaging {
 
 struct CallSpec {
+  // Member: the member with an id. Any: a member with little load. Key: the member for a key, by rendezvous hashing.
   enum class Target : uint8_t { Member, Any, Key };
 
   Target target = Target::Member;
@@ -44,7 +50,8 @@ struct Answer {
 class Caller {
  public:
   static constexpr size_t kMaxUnanswered = size_t{256} << 20;  // bytes; further calls fail with Exhausted
-  static constexpr Duration kAvoidance = seconds(1);           // of a member that is overloaded, late or unreachable
+  // Other members are preferred for this time after a member was overloaded, late or unreachable.
+  static constexpr Duration kAvoidance = seconds(1);
   // A call waits this long for a missing member, because the member may know of its join before this caller does.
   static constexpr Duration kViewLag = milliseconds(500);
   // An idempotent call waits this long for a member that has left the view, because a member that leaves in order
@@ -59,9 +66,9 @@ class Caller {
   Caller(env::Loop& loop, env::Network& network, Identity identity, Rng rng);
   ~Caller();
 
-  // Takes the events of a Follower.
+  // Updates the view with the events of a Follower, which watches the group's keys.
   void apply(const std::vector<Event>& events);
-  // Takes a refusal of a Follower. Until the first view, all operations fail with this error.
+  // Notes that the servers refuse the Follower's reads. Until the first view, all operations fail with this error.
   void refuse(Error error);
   const Directory& directory() const { return directory_; }
 
@@ -90,13 +97,14 @@ class Caller {
     CallSpec spec;
     Function<void(Answer)> done;
     env::TimerId timer = 0;
-    size_t bytes = 0;                     // its share of unanswered_; 0 if the call was refused
+    size_t bytes = 0;                     // its share of unanswered_bytes_; 0 if the call was refused
     std::string member = {};              // of the present or last attempt
-    Revision incarnation = 0;             // of `member`
+    Revision incarnation = 0;             // of `member`; changes when the id joins again
     uint64_t link = 0;                    // of the present attempt; 0: none
     std::vector<std::string> tried = {};  // the members of the failed attempts
-    bool in_doubt = false;                // a failed attempt may have run
+    bool may_have_run = false;            // a failed attempt may have run
   };
+  // A wait for a view that fulfils a condition.
   struct Wait {
     Function<bool()> satisfied;
     bool brief = false;
@@ -105,20 +113,26 @@ class Caller {
   };
 
   void add_wait(CallId id, Instant deadline, Wait wait);
+  // Completes a wait, with success if any view is known, even an unsatisfying one. Ignores a wait that has ended.
   void end_wait(CallId id);
   std::vector<CallId> wait_ids() const;
+  // Returns the member for the next attempt; null if no member or no attempt is left.
   Directory::Entry* choose(const Call& call);
+  // Starts or fails a call that has waited for a member.
   void on_view(CallId id, const Result<>& view);
   void attempt(CallId id, Call& call, Directory::Entry& entry);
+  // Returns the member's link, and connects if there is no usable one.
   Link& link_to(Directory::Entry& entry);
   void end_attempt(Call& call, const Outcome& outcome);
+  // Retries or finishes a call after an attempt.
   void on_outcome(CallId id, Outcome outcome);
-  // Whether the call is idempotent, and waits for a member that has left the view.
+  // An *orphan* is an idempotent call that waits for the reply of a member that has left the view.
   bool is_orphan(const Call& call);
   // Calls move_orphan() for the present orphans after kFarewell.
-  void plan_moves();
+  void schedule_orphan_moves();
   // Sends an orphan to another member. Without another member, the call keeps waiting.
   void move_orphan(CallId id);
+  // Ends a call at its deadline. The fate is Unknown if the request was sent.
   void expire(CallId id);
   void finish(CallId id, Outcome outcome);
 
@@ -133,7 +147,7 @@ class Caller {
   std::map<CallId, Call> calls_;
   std::map<CallId, Wait> waits_;  // of await_view(), and of the calls that have no member yet
   CallId last_id_ = 0;
-  size_t unanswered_ = 0;  // bytes of calls_
+  size_t unanswered_bytes_ = 0;  // bytes of calls_
   Guard guard_;
 };
 

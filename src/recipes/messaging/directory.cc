@@ -22,6 +22,7 @@ std::vector<uint64_t> Directory::apply(const Event& event) {
   } else if (event.kind == Event::Kind::Joined) {
     add(event.members[0]);
   } else if (event.kind != Event::Kind::Broadcast) {
+    // The event has a whole view, sorted by id. Unchanged members keep their entries, and so their connections.
     for (const Member& known : members()) {
       const auto now = std::ranges::lower_bound(event.members, known.id, {}, &Member::id);
       if (now == event.members.end() || *now != known) remove(known.id, links);
@@ -80,6 +81,7 @@ Directory::Entry* Directory::any(Instant now, Tried tried) {
   return best;
 }
 
+// Rendezvous hashing: a join or a leave moves only the keys of that member.
 Directory::Entry* Directory::for_key(std::string_view key, Instant now, Tried tried) {
   const uint64_t key_hash = hash_of(key);
   Entry* best = nullptr;

@@ -49,6 +49,7 @@ std::vector<Event> MemberTable::apply(std::span<const client::Event> changes) {
   return events;
 }
 
+// Stores all changes before it derives the members, because one transaction writes both keys of a member.
 void MemberTable::apply_revision(std::span<const client::Event> changes, std::vector<Event>& events) {
   const Revision revision = changes[0].kv.mod_revision;
   Ids touched;
@@ -88,6 +89,10 @@ void MemberTable::store(const client::KeyValue& kv, bool deleted, Ids& touched) 
   }
 }
 
+// Joins the two keys of a member by their lease (docs/internals/formats/messages.md):
+//
+//   id key      NAME.~v1/id/ID
+//   member key  NAME/LEASE      -> "host:port", a line feed, the member's data
 std::optional<Member> MemberTable::derive(const std::string& id) const {
   const auto id_key = id_keys_.find(id);
   if (id_key == id_keys_.end()) return std::nullopt;

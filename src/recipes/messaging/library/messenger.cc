@@ -1,3 +1,5 @@
+// Messenger: the public API for calls and broadcasts in a group. Delegates to MessengerCalls for outgoing calls, to
+// MessengerService for incoming calls, and to MessengerControl for the keys in the cluster.
 #include "witan/messenger.h"
 
 #include <algorithm>
