@@ -1,5 +1,5 @@
 // The names of the recipes' keys. Each follows the name of a queue, configuration, placement, group or lock. The
-// C++ code uses the same file, so that the pages and the library cannot disagree.
+// file is generated from the C++ header, so that the pages and the library cannot disagree.
 import keys from "../src/services/inventory/recipe_keys.json";
 
 export const QUEUE = keys.queue;

@@ -3,6 +3,7 @@
 // test_next_run_is_the_tick_of_a_worker compares the two.
 import { type Cron, DAY_MS, firstMatch, MINUTE_MS, parseCron } from "./cron";
 
+const LONGEST_TEXT = 1000; // bounds the work for a record that another program has written
 const UNITS_MS: Record<string, number> = { ms: 1, s: 1000, m: MINUTE_MS, h: 60 * MINUTE_MS };
 
 /** Returns by how many milliseconds the clocks of a zone are ahead of UTC at a whole minute. */
@@ -59,6 +60,7 @@ function nextMultiple(interval: string, afterMs: number): number | undefined {
 
 /** `when` is the field of the record. Returns undefined for an unreadable text or an unknown zone. */
 export function nextTick(when: string, afterMs: number): number | undefined {
+  if (when.length > LONGEST_TEXT) return undefined;
   if (when.startsWith("@every ")) return nextMultiple(when, afterMs);
   const [, zone, expression = when] = /^(?:CRON_)?TZ=(\S+)\s(.*)$/s.exec(when) ?? [];
   try {

@@ -2,6 +2,7 @@
 
 import importlib
 import json
+import random
 from datetime import UTC, datetime
 
 import pytest
@@ -148,6 +149,16 @@ def test_next_run_follows_changes_of_the_clocks(page, site):
     schedules = [(when, int(datetime.fromisoformat(last + "Z").timestamp()) * 1000) for when, last, _ in cases]
     assert next_runs(page, site, "/clocks", schedules) == [run for _, _, run in cases]
     page.sees("01:00:00 due")
+
+
+def test_random_schedules_neither_break_nor_hang_the_page(page, site):
+    rng = random.Random(1)
+    items = ["*"] * 8 + ["1", "2", "30", "*/0", "-1", "5-1", "1/", "1-3/2", "sun", "9" * 30, "1,,2", "", "1," * 600]
+    starts = ["", "TZ=Pacific/Apia ", "TZ=Africa/Monrovia ", "TZ= ", "@every 0.", "@every " + "9" * 30 + "h"]
+    schedules = [(rng.choice(starts) + " ".join(rng.choices(items, k=5)), rng.choice([0, -10**18, 10**18, 13 * 10**11]))
+                 for _ in range(99)]
+    runs = next_runs(page, site, "/random", schedules)
+    assert len(runs) == 99 and 0 < runs.count("unknown") < 99
 
 
 def test_json_is_formatted_without_a_change_of_its_tokens_or_stored_bytes(page, site):
