@@ -49,7 +49,7 @@ def test_task_show_does_not_wait_and_reports_a_missing_task(run):
     run("task", "submit", "/later", "x", "--id", "t", "--delay", "1h")
     assert "not before" in run("task", "show", "/later", "t").stdout
     assert run("task", "show", "/later", "other", code=4).stdout == ""
-    run("task", "show", "/nothing", "t", code=4)
+    assert "queue /nothing" in run("task", "show", "/nothing", "t", code=4).stderr
     assert "does not exist" in run("task", "list", "/nothing").stderr
 
 

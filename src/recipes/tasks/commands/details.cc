@@ -77,7 +77,8 @@ int show_task(const Client& client, const ClientCommand& command, const Argument
   library::Engine& engine = *library::Access::engine(client);
   const Result<tasks::Stored> task = engine.wait<tasks::Stored>(
       [&](client::Api& api, auto done) { tasks::read_task(api, keys, id, engine.timeout(), std::move(done)); });
-  if (!task) return fail_reading_named(command, "show " + one_line_of(id), task.error());
+  const std::string action = fmt::format("show {} of the queue {}", id, arguments.text("QUEUE"));
+  if (!task) return fail_reading_named(command, one_line_of(action), task.error());
   return print_now(command.json ? task_details_json(id, *task) : task_details_text(id, *task));
 }
 
