@@ -25,7 +25,7 @@ class Run(NamedTuple):
 
     outcome: _native.Channel
     started: _native.Channel  # gets a value when the cluster has accepted the Runner; else ends, or gets an error
-    own_session: Any = None  # a session that no Session reports on
+    own_session: Any = None  # made for this run alone, so the Runner logs its losses in place of a Session
 
 
 class Runner(Handle[Mode]):
@@ -35,6 +35,11 @@ class Runner(Handle[Mode]):
     raised at the end of the block. Ctrl-C, a cancellation and the end of the block stop the Runner, and wait for its
     handlers. A second Ctrl-C or cancellation ends that wait.
     """
+
+    # The work runs in the C++ library, and its end arrives on the channel `_outcome`. There are two lifecycles:
+    # - run() calls _start(), and waits for the outcome.
+    # - In a `with` block, Handle calls the hooks: _begin() at the entry; _finish(), _add_to() and _close() at the exit.
+    # Handle keeps `start` as `_object`, which is None after close(). `_inner` returns `start`, or raises ClosedError.
 
     def __init__(self, owner: Handle[Mode], name: str, start: Callable[[Handlers], Run]) -> None:
         super().__init__(owner, start)  # in place of a native object, so that close() drops the handler
@@ -80,6 +85,7 @@ class Runner(Handle[Mode]):
         super()._close()
 
     def _add_to(self, ending: Ending) -> None:
+        # The Ending waits for the outcome before it closes sessions, because a stopping Runner needs its session.
         if self._outcome is not None:
             ending.runs.append(self._outcome)
 
@@ -110,15 +116,17 @@ class Runner(Handle[Mode]):
     def _start(self) -> _native.Channel:
         """Returns Run.started."""
         self._refuse_second_run()
+        # The handlers are served beyond this block, which ends their service only if the start raises an exception.
         with Handlers(self._mode) as handlers:
             run: Run = self._inner(handlers)
         self._outcome = run.outcome
         self._process = os.getpid()  # a Runner from before a fork belongs to the process that starts it
+        # The subscription to losses lasts while `_watch` holds it. The channel itself holds the notice of its end.
         if run.own_session is not None:
             self._watch = self._client._notify("of_losses", run.own_session, self._report_loss)
         self._client._notify("of_end", run.outcome, self._report_end)
         if isinstance(self._mode, Async):
-            LoopBell.current().runners.add(self)
+            LoopBell.current().runners.add(self)  # stops the Runner when the event loop is closed
         if self._stops:
             self.stop()
         return run.started
@@ -159,7 +167,7 @@ class Runner(Handle[Mode]):
             raise errors.RefusedError("the Runner has not started; use run() or `with`")
         news = await self._mode.read(self._outcome, limit_of(timeout), peeks=True)
         if news:
-            self._report_end()  # the notice may find this object gone
+            self._report_end()  # the notice "of_end" has only a weak reference, and may come too late
             checked(news[0])
         return news is not None
 

@@ -13,7 +13,7 @@ export interface Survey<T> {
   holders: Holders;
   more?: boolean;
   age_ms: number;
-  unchanged_ms: number;
+  unchanged_ms: number; // the time until the next survey is due
   incomplete?: boolean;
 }
 

@@ -69,7 +69,8 @@ class Survey {
 
 using SurveyPtr = std::shared_ptr<const Survey>;
 
-// Surveys take at most a fiftieth of the time of one core, so that they do not slow down the clients.
+// The pause after a survey is this multiple of its duration, so that surveys do not slow down the clients. A pause
+// lasts at most a minute.
 inline constexpr int kPausesPerSurvey = 50;
 
 // Makes a survey when a page or the metrics need one, and shares it among them.

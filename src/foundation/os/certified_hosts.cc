@@ -43,6 +43,7 @@ bool fits_by_dns(std::span<const std::string> hosts, const std::string& address)
   };
   if (std::ranges::any_of(hosts, resolves_to_address)) return true;
   const auto is_listed = [&](const std::string& name) { return lists_host(hosts, name); };
+  // The first look-up also reads /etc/hosts, but returns only one name. The second returns all reverse names in DNS.
   if (is_listed(first_name_of_address(address))) return true;
   const bool has_pattern = std::ranges::any_of(hosts, [](const std::string& host) { return host.contains('*'); });
   return has_pattern && std::ranges::any_of(names_of_address(address), is_listed);

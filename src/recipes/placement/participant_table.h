@@ -90,7 +90,7 @@ using MemberRef = std::shared_ptr<Member>;
 class ParticipantTable {
  public:
   // An expired participant counts as absent for this time, so that the slow loss of a zone freezes a placement
-  // without a delay, too.
+  // even if its Definition::delay is 0.
   static constexpr Duration kRemembered = seconds(60);
 
   explicit ParticipantTable(const Keys& keys) : keys_(keys) {}

@@ -59,6 +59,7 @@ Result<Reply> put_policy(const AclCall& call, auth::Change& change) {
   TRY(check_record_id(call, in, "ID"));
   TRY(document.check());
   TRY(check_record_name("Policy", policy.name, kMaxPolicyName));
+  // The look-up also finds a name that differs only in case, which is no duplicate.
   if (const auto other = policy_with_name(call.tables, policy.name);
       other && other->name == policy.name && other->id != policy.id) {
     return fail(Code::Invalid,

@@ -80,8 +80,9 @@ void add_bound(std::vector<T>& list, T item) {
   if (std::ranges::count(list, item) == 0) list.push_back(std::move(item));
 }
 
-// A role or policy that does not exist gives nothing. Neither does the role root, which Consul lacks, so that a claim
-// with that value makes no administrator.
+// A role or policy that does not exist gives nothing. Neither does the role root, because Consul lacks that role, so a
+// rule from Consul does not expect the claim "root" to give rights. No policy is excluded: a rule of the type policy
+// can give global-management, also through a claim in its name.
 Result<> bind_rule(const AclCall& call, const BindingRule& rule, const wire::TextMap& variables, auth::Token& token) {
   if (rule.type == "templated-policy") {
     const std::string variable = TRY(fill_bind_name(rule.variable, variables));

@@ -14,7 +14,7 @@ struct BindingRule {
   std::string type;           // service, node, role, policy or templated-policy
   std::string name;           // this field and the next may contain ${value.NAME}
   std::string variable;       // of a templated policy
-  std::string_view spelling;  // of the name of that variable
+  std::string_view spelling;  // the key of that variable in the request: the literal "name" or "Name"
 };
 
 // Both use the fields of the API, which are also the stored ones.

@@ -8,7 +8,7 @@
 namespace witan::api::etcd {
 namespace {
 
-// The paths are those of etcd 3.7, which has none for RangeStream.
+// The paths are those of etcd 3.7. Witan adds kv/rangestream, because etcd has no path for RangeStream.
 constexpr GatewayRoute kGatewayRoutes[] = {
     {"kv/range", "/etcdserverpb.KV/Range"},
     {"kv/rangestream", "/etcdserverpb.KV/RangeStream"},

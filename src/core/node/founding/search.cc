@@ -26,6 +26,7 @@ Search::Search(Parts parts, BootstrapState known, Function<void(Result<Verdict>)
   timer_.start(Duration::zero(), [this] { begin_round(); });
 }
 
+// With a cluster file, a report has the time, so that judge() can make a server with a wrong clock wait.
 const ServerReport& Search::report_to(std::string_view from) {
   if (const Result<env::Address> address = env::parse_address(from)) learn(address->text());
   if (known_.has_cluster_file) known_.own.clock = parts_.loop.wall();
@@ -128,6 +129,7 @@ Result<> Search::update_promise(const Verdict& verdict) {
     return withdraw_promise();
   if (verdict.founders.empty() || parts_.loop.now() < parts_.earliest_promise) return {};
   // With a cluster file there is only one proposal. Without one, later proposals keep the promised addresses.
+  // These addresses are the whole promise, so a later proposal needs no write.
   const bool is_first = known_.has_cluster_file || known_.promised.empty();
   if (!known_.has_cluster_file) known_.promised = addresses_of(verdict.founders);
   known_.own.founders = verdict.founders;
@@ -136,6 +138,7 @@ Result<> Search::update_promise(const Verdict& verdict) {
   return stored;
 }
 
+// Only a server with a cluster file withdraws, so the promise is `own.founders`, and `promised` is unused.
 Result<> Search::withdraw_promise() {
   Rng rng = Rng(parts_.seed).fork(known_.own.self.directory_uuid);
   known_.own.self.directory_uuid = make_uuid(rng);

@@ -1,4 +1,13 @@
 // Search: the rounds of requests by which a server without data finds its cluster, or the other founders of one.
+//
+// judge() (verdict.h) decides after each round, and the search carries the verdict out. A *proposal* is the list of
+// founders in this server's report. A *promise* limits all later proposals, so that the server cannot help to found two
+// clusters. The *candidacy* is the file that keeps the promise and the UUID of the data directory over a restart.
+//   - Under `consul agent`, the server promises addresses (`promised`). Its proposal has the present names and UUIDs
+//     at these addresses, and may change.
+//   - With a cluster file (docs/internals/formats/cluster-file.md), servers may move, so the server promises the whole
+//     proposal (`own.founders`). Only such a promise can become *void*: a founder has a new UUID or another list, and
+//     can never agree. The server then withdraws the promise, and begins again.
 #pragma once
 
 #include <cstdint>

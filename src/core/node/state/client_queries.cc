@@ -97,7 +97,7 @@ void ClientQueries::when_current(ClientId client, Reply<Answer<Value>> done, The
       });
 }
 
-// Like when_current(), but first reserves `bytes`, which stay reserved until `done` has run.
+// Like when_current(), but first reserves `bytes`, which stay reserved until just before `done` runs.
 template <class Value, class Then>
 void ClientQueries::when_reserved(ClientId client, const Asker& asker, size_t bytes, Reply<Answer<Value>> done,
                                   Then then) {
@@ -193,6 +193,7 @@ void ClientQueries::renew_lease(ClientId client, const Asker& asker, store::Leas
   state_.leases().renew(LeaseName{lease, kind}, answering(client, std::move(done)));
 }
 
+// The answer ends before the first lease that the asker may not renew, so its length tells the API of the denial.
 void ClientQueries::renew_leases(ClientId client, const Asker& asker, const std::vector<store::LeaseId>& ids,
                                  Reply<Answer<std::vector<int64_t>>> done) {
   std::vector<LeaseName> names;

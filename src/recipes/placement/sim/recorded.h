@@ -58,7 +58,8 @@ class RecordedPlacement final : public RecipeHistory {
   std::vector<verify::Violation> check(const verify::Truth& truth) const override;
 
   const placement::Keys keys{"library/placement"};
-  // A write that is fenced by a role puts the fencing token into the key that its slot 0 has here.
+  // A write that is fenced by a role puts the fencing token into the key effects.slot(partition, state, 0). The key
+  // has the form of a slot only so that the replay can parse the role's partition and state.
   const placement::Keys effects{"library/effects"};
   PlacementParameters parameters;
   std::vector<placement::Host> hosts;  // the participants, by id

@@ -117,8 +117,8 @@ class ProxyHost final : public Host {
 
   ProxySetup setup_;
   const std::unique_ptr<env::Network> api_;
-  const std::unique_ptr<env::Network> secure_;
-  const std::unique_ptr<env::Network> shared_;
+  const std::unique_ptr<env::Network> secure_;  // stands in for mutual TLS
+  const std::unique_ptr<env::Network> shared_;  // the same, and offers trunks, which carry many connections
   std::optional<proxy::Proxy> proxy_;
   std::unique_ptr<env::Listener> service_;
   std::list<Echo> echoes_;

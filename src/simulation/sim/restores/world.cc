@@ -149,6 +149,9 @@ class World::Impl {
 
   // ---- Restores
 
+  // The restore itself adds the *bump* to the revision and compacts there, so that old watches fail. The first leader
+  // then logs the *jump* above the lost revisions (core B7), which requires a bump. A *hold* refuses writes for one
+  // TTL, and then ends all leases.
   int64_t bump() const { return way_ == Way::Plain ? 0 : 1; }
   store::RestorePlan steps_for(const store::Store& restored) const {
     if (way_ == Way::Plain) return {};
