@@ -174,12 +174,17 @@ PartitionView Board::view_of(const Entry& entry) const {
   return make_partition_view({entry, target_of(entry), participants_, definition_, timed_out}, state);
 }
 
+MemberRef Board::heir_or_self(const MemberRef& member) const {
+  const MemberRef heir = member->heir.empty() ? nullptr : participants_.find(member->heir);
+  return heir != nullptr && heir->counted ? heir : member;
+}
+
 void Board::follow_heirs(Entry& entry) const {
   const auto replace = [this](Members& members) {
     bool replaced = false;
     for (MemberRef& member : members) {
-      const MemberRef heir = member->heir.empty() ? nullptr : participants_.find(member->heir);
-      if (heir == nullptr || !heir->counted || has(members, heir)) continue;
+      const MemberRef heir = heir_or_self(member);
+      if (has(members, heir)) continue;
       member = heir;
       replaced = true;
     }
@@ -505,7 +510,10 @@ PlanJob Board::plan_job() {
   // A row with free places also lists the replicas on hosts that are gone, so that a move can name its source.
   Layout& present = job.input.present = Layout(job.rows.size(), replicas);
   for (size_t row = 0; row < job.rows.size(); ++row) {
-    const auto add = [&](const MemberRef& member) {
+    // A partition with an undecided step is not examined, so its owners can still have an id that was replaced. That id
+    // must not take a place beside its heir, because another owner would lose its place, and data would move.
+    const auto add = [&](const MemberRef& listed) {
+      const MemberRef member = heir_or_self(listed);
       if (member->profile() == nullptr || present.row(row).size() == replicas || present.contains(row, member->index))
         return;
       present.add(row, member->index);

@@ -139,6 +139,7 @@ class Board {
   void review_weights();
   // Replaces each absent owner by its *heir*, which runs on the same storage under a new id, so that no data moves.
   void follow_heirs(Entry& entry) const;
+  MemberRef heir_or_self(const MemberRef& member) const;
   // The participants that have the storage of the partition's last holders under new ids.
   Members heirs_of_holders(const Entry& entry) const;
   // Starts or ends the timeout of a partition that waits for holders.

@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "recipes/placement/board.h"
 #include "recipes/placement/testing/one_partition.h"
 
 namespace witan::placement::participant_test {
@@ -157,6 +158,31 @@ TEST_F(VersionsTest, HoldersFollowSwappedDisks) {
   run();
   EXPECT_EQ(primary(), "a");
   EXPECT_EQ(record(), "1: ba/");
+}
+
+TEST_F(VersionsTest, NewIdDisplacesNoOtherOwnerWhileAStepIsUndecided) {
+  Board board(kKeys, comparing(3));
+  Revision revision = 0;
+  const auto put = [&](const std::string& key, const std::string& value) {
+    ++revision;
+    ASSERT_TRUE(board.apply({.kv = {key, revision, revision, 1, value, 1}, .prev_kv = {}}));
+  };
+  const auto join = [&](const std::string& id, const std::string& storage) {
+    put(kKeys.live(id) + "/1", encode(Profile{.storage = storage}));
+    board.review(Instant());
+    board.settle(SIZE_MAX);
+  };
+  put(kKeys.definition(), encode(comparing(3)));
+  for (const std::string id : {"a", "b", "c"}) put(kKeys.member(id), encode(Profile{.storage = id}));
+  put(kKeys.owners(0), R"({"format":1,"ids":["a","b","c"],"tracks_holders":true})");
+  put(kKeys.holders(0), encode(Holders{.epoch = 1, .current = {{"a", "a"}, {"b", "b"}, {"c", "c"}}}));
+  join("A", "a");
+  ASSERT_EQ(board.next_steps(1).size(), 1U);
+  join("B", "b");
+  const PlanJob job = board.plan_job();
+  std::vector<std::string> present;
+  for (const HostIndex host : job.input.present.row(0)) present.push_back(job.hosts[host]->id);
+  EXPECT_THAT(present, testing::UnorderedElementsAre("A", "B", "c"));
 }
 
 TEST_F(VersionsTest, WithoutVersionsANewIdOnlyBeginsTheNextEpoch) {
