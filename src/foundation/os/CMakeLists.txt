@@ -25,7 +25,7 @@ witan_module(
           thread_pool.h
           tls_advice.h tls_client.h certified_hosts.h pause.h boot_time.h certificate_chain.h certificate_review.h
           java_key_store.h java_names.h self_signed.h name_service.h openssl_places.h name_constraints.h udp_call.h
-          fork_closing.h
+          fork_closing.h self_connection.h
   TESTS certificates_test.cc connection_counts_test.cc disk_test.cc log_test.cc loop_test.cc machine_test.cc
         memory_test.cc network_test.cc read_buffer_size_test.cc resolver_test.cc signals_test.cc tls_network_test.cc
         certificate_network_test.cc pooled_loop_test.cc worker_test.cc

@@ -14,6 +14,7 @@
 #include "foundation/env/timer.h"
 #include "foundation/os/resolver.h"
 #include "foundation/os/resources.h"
+#include "foundation/os/self_connection.h"
 #include "foundation/os/stream.h"
 #include "foundation/os/tls_stream.h"
 #include "foundation/os/udp_call.h"
@@ -120,7 +121,7 @@ class SystemDialer::Dial final : public env::Operation {
       if (attempt != tried_) return;
       const Loop::Impl::Turn turn(loop_.impl());
       timer_.cancel();
-      if (result) return on_error(result);
+      if (const ErrorCode failure = refuse_self_connection(socket_, result)) return on_error(failure);
       tls_ && !tls_->tunnel_request.empty() ? open_tunnel() : on_connected();
     }));
   }

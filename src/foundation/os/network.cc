@@ -16,6 +16,7 @@
 #include "foundation/os/listener.h"
 #include "foundation/os/loop_impl.h"
 #include "foundation/os/names.h"
+#include "foundation/os/self_connection.h"
 #include "foundation/os/stream.h"
 
 namespace witan::os {
@@ -66,9 +67,10 @@ void try_next_address(const AttemptRef& attempt) {
   Loop& loop = attempt->loop;
   const auto socket = attempt->sockets.emplace(attempt->sockets.end(), loop.impl().context);
   const ForkClosing closing(attempt->options.closes_in_children);
-  socket->async_connect(attempt->untried.front(), [attempt, socket](const error_code& error) {
+  socket->async_connect(attempt->untried.front(), [attempt, socket](const error_code& result) {
     const Loop::Impl::Turn turn(attempt->loop.impl());
     if (!attempt->done) return;  // timed out meanwhile, or another address was quicker
+    const error_code error = refuse_self_connection(*socket, result);
     if (!error) return attempt->finish(std::make_unique<Stream>(attempt->loop, std::move(*socket), attempt->options));
     attempt->sockets.erase(socket);
     if (!attempt->untried.empty()) return try_next_address(attempt);
