@@ -44,7 +44,7 @@ class Site:
         self.witan("backup", self.backup)
         self.witan("delete", "/witan/services/web/gone/long-ago")
         self.agents = [self.run(client_agents.Agent(f"a{i}", directory / f"a{i}", at)) for i in range(6)]
-        self.servers = [stack.enter_context(http.server.HTTPServer(("127.0.0.1", 0), Web)) for _ in self.agents]
+        self.servers = [self.web_server() for _ in self.agents]
         for agent, server in zip(self.agents, self.servers, strict=True):
             threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
             stack.callback(server.shutdown)
@@ -67,6 +67,12 @@ class Site:
         }
         self.ports = {server.server_port for server in self.servers}
         eventually(lambda: self.all_see(self.ports))
+
+    def web_server(self):
+        """The port stays reserved after the server's end. Else a caller could get it as its source, and call itself."""
+        port = harness.Port()
+        self.stack.callback(port.release)
+        return self.stack.enter_context(http.server.HTTPServer(("127.0.0.1", port.number), Web))
 
     def run(self, process):
         self.stack.callback(process.dispose)

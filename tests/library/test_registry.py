@@ -158,11 +158,11 @@ def test_instance_of_each_client_is_found_in_each_way(case, find):
     assert find(case) == [case.endpoint]
 
 
-def test_probe_of_the_cluster_decides_what_the_library_picks(server, program):
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        listener.listen()
-        port = listener.getsockname()[1]
+def test_probe_of_the_cluster_decides_what_the_library_picks(server, program, stack):
+    reserved = harness.Port()  # so that nothing else answers after the listener's end
+    stack.callback(reserved.release)
+    with socket.create_server(("127.0.0.1", reserved.number)) as listener:
+        port = reserved.number
         with running(*program, "probed", port, "probe"):
             assert eventually(lambda: run(*program, "probed")) == f"127.0.0.1:{port}\n"
             eventually(lambda: f"passing (tcp by {server.name})" in services(server, "probed").stdout)

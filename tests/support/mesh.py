@@ -48,6 +48,7 @@ class Program(harness.Server):
 class Echo(socketserver.ThreadingTCPServer):
     """Answers each line with its name and the line. After the end of the input it sends the number of all bytes."""
 
+    allow_reuse_address = True
     daemon_threads = True
     request_queue_size = 1024
 
@@ -61,7 +62,8 @@ class Echo(socketserver.ThreadingTCPServer):
                 self.wfile.write(b"%d bytes" % total)
 
     def __init__(self, name):
-        super().__init__(("127.0.0.1", 0), self.Handler)
+        self._reserved = harness.Port()  # lives as long as this object, so that nothing else answers for a closed Echo
+        super().__init__(("127.0.0.1", self._reserved.number), self.Handler)
         self.name, self.port = name, self.server_address[1]
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
 
