@@ -17,6 +17,13 @@ if(WITAN_SANITIZE)
   set(allocator "")
 endif()
 witan_program(NAME witan SOURCES main.cc DEPS program/main LIBS ${allocator})
+# Each command waits for the loader, which opens every listed library, and searches them in order for each symbol. So
+# only the libraries in use are listed, and those with the most used symbols come first. The allocator must stay in
+# front of the runtime, whose functions it replaces.
+if(NOT WITAN_SANITIZE AND NOT WITAN_PORTABLE)
+  target_link_options(witan PRIVATE -Wl,--no-as-needed "$<TARGET_PROPERTY:${allocator},INTERFACE_LINK_LIBRARIES>"
+                      -lstdc++ -lc -Wl,--as-needed $<TARGET_FILE:OpenSSL::Crypto> $<TARGET_FILE:protobuf::libprotobuf>)
+endif()
 # The loader reads all relocations, and a client agent keeps their pages: packing saves 240 KiB on each machine.
 include(CheckLinkerFlag)
 check_linker_flag(CXX "-Wl,--fatal-warnings,-z,pack-relative-relocs" WITAN_PACKS_RELOCATIONS)

@@ -121,6 +121,13 @@ CLI::App& command_group(CLI::App& family, const std::string& name) {
   return *family.add_subcommand(name, summary)->require_subcommand(1);
 }
 
+// Declaring the flags of all families would slow down the start of each command. A family is run or explained only if
+// an argument names it. The exception is the script of `witan completion`, which has all flags.
+bool needs_details(const std::vector<std::string>& arguments, const cli::CommandFamily& family) {
+  return std::ranges::any_of(arguments,
+                             [&](const std::string& word) { return word == family.name || word == "completion"; });
+}
+
 }  // namespace
 
 std::string misplaced_program(const CLI::App& command) {
@@ -161,7 +168,7 @@ CLI::App* ClientCommands::add_holder(CLI::App& app, std::string name, std::strin
   return command;
 }
 
-std::vector<const CLI::App*> ClientCommands::declare(CLI::App& app) {
+std::vector<const CLI::App*> ClientCommands::declare(CLI::App& app, const std::vector<std::string>& arguments) {
   CLI::App* get = add(app, "get", "Print the value of a key.", kGetHelp);
   get->add_option("KEY", key_, "the key")->required();
   CLI::Option* prefix = get->add_flag("--prefix", prefix_, "print all keys that start with KEY");
@@ -199,8 +206,15 @@ std::vector<const CLI::App*> ClientCommands::declare(CLI::App& app) {
   elect->add_flag("--observe", observe_, "do not take part; print the value of each leader")->excludes(value);
 
   std::vector<const CLI::App*> commands = {get, put, erase, watch, lock, elect};
-  for (const cli::CommandFamily& family : families_) commands.push_back(add_family(app, family));
+  for (const cli::CommandFamily& family : families_) {
+    commands.push_back(needs_details(arguments, family) ? add_family(app, family) : add_summary(app, family));
+  }
   return commands;
+}
+
+CLI::App* ClientCommands::add_summary(CLI::App& app, const cli::CommandFamily& family) const {
+  const cli::Subcommand* only = find_subcommand(family.name, "");
+  return app.add_subcommand(std::string(family.name), std::string(only != nullptr ? only->summary : family.summary));
 }
 
 CLI::App* ClientCommands::add_family(CLI::App& app, const cli::CommandFamily& family) {

@@ -22,8 +22,9 @@ std::string misplaced_program(const CLI::App& command);
 
 class ClientCommands {
  public:
-  // Adds the commands to `app`, which then refers to this object. Returns the commands.
-  std::vector<const CLI::App*> declare(CLI::App& app);
+  // Adds the commands to `app`, which then refers to this object. Returns the commands. `app` can then parse only
+  // `arguments`, because other commands may lack their flags.
+  std::vector<const CLI::App*> declare(CLI::App& app, const std::vector<std::string>& arguments);
 
   // Removes the program of a command such as `witan lock` from the arguments, because CLI11 would interpret its flags.
   // Called before the arguments are parsed.
@@ -38,6 +39,7 @@ class ClientCommands {
   bool connects(const std::string& family) const;
   CLI::App* add_holder(CLI::App& app, std::string name, std::string description, std::string_view examples);
   Result<cli::Hold> read_hold(const CLI::App& command) const;
+  CLI::App* add_summary(CLI::App& app, const cli::CommandFamily& family) const;
   CLI::App* add_family(CLI::App& app, const cli::CommandFamily& family);
   const cli::Subcommand* find_subcommand(std::string_view family, std::string_view name) const;
   Result<cli::RunSubcommand> read_subcommand(const CLI::App& family) const;

@@ -710,7 +710,7 @@ Invocation read_command_line(std::vector<std::string> arguments, config::ConfigS
   };
   declare_import_etcd(*app.get_subcommand("import"), from_etcd);
   declare_import_consul(*app.get_subcommand("import"), from_consul);
-  for (const CLI::App* command : client.declare(app)) {
+  for (const CLI::App* command : client.declare(app, arguments)) {
     commands.push_back({command, [&](const CLI::App& it) { return use_cluster(client, it, sources); }});
   }
   client.take_program(arguments);
