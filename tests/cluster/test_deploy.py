@@ -120,11 +120,17 @@ class StatefulSet:
         return self.shell(f"witan {words} --endpoints https://{pod}.witan.default.svc:2379 {CLIENT}")
 
 
+@pytest.fixture(scope="module")
+def packages(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("packages")
+    library_package.run("cpack", "-R", 1, "-B", folder, cwd=library_package.build_directory(), umask=0o022)
+    return folder
+
+
 @pytest.fixture
-def image(tmp_path):
-    packages, machine = tmp_path / "packages", tmp_path / "machine"
+def image(packages, tmp_path):
+    machine = tmp_path / "machine"
     machine.mkdir()
-    library_package.run("cpack", "-R", 1, "-B", packages, cwd=library_package.build_directory(), umask=0o022)
     with private_machine.running(machine, packages) as shell:
         yield Image(shell)
 

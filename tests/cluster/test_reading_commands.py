@@ -82,6 +82,12 @@ def test_member_that_never_started_is_removed_by_the_printed_id(run):
     port.release()
 
 
+def test_help_explains_a_subcommand():
+    text = witan("help", "task", "submit")
+    assert "--endpoints" in text and text == witan("task", "submit", "--help")
+
+
+@pytest.mark.long
 def test_help_equals_the_help_flag_of_every_command():
     pending = [[]]
     while pending:

@@ -68,7 +68,10 @@ def build_go(name, directory):
     if fetched.returncode != 0:
         pytest.skip(f"the modules of tests/support/go cannot be downloaded: {fetched.stderr[-300:]}")
     program = pathlib.Path(directory) / f"go-{name}"
-    run("go", "build", "-gcflags=all=-N -l", "-o", program, f"./{name}", cwd=module)  # without the slow optimiser
+    # Without the optimiser, debug information and the C compiler; the compiler collects garbage only above a gigabyte.
+    quick = os.environ | {"CGO_ENABLED": "0", "GOGC": "off", "GOMEMLIMIT": "1GiB"}
+    run("go", "build", "-gcflags=all=-N -l -dwarf=false", "-ldflags=-w", "-o", program, f"./{name}", cwd=module,
+        env=quick)
     return program
 
 
