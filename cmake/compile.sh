@@ -4,6 +4,11 @@
 
 # Huge pages make the compiler faster, because its memory is large and scattered.
 export GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864
+# With jemalloc, which the server needs anyway, clang saves a further twentieth of its time.
+jemalloc=/usr/lib/$(uname -m)-linux-gnu/libjemalloc.so.2
+if [ -e "$jemalloc" ] && [ -z "${LD_PRELOAD:-}" ]; then
+  export LD_PRELOAD="$jemalloc" MALLOC_CONF=thp:always,metadata_thp:auto,dirty_decay_ms:-1,narenas:1
+fi
 # The flag is not part of the build's commands, so that `./dev test` reuses the objects of `./dev run`.
 [ -z "${WITAN_WERROR:-}" ] || set -- "$@" -Werror
 command -v ccache > /dev/null || exec "$@"

@@ -75,6 +75,11 @@ if(WITAN_QUICK_SANITIZERS)
   foreach(setting inline-threshold=0 inlinehint-threshold=0 fast-isel optimize-regalloc=false)
     add_compile_options(-mllvm=-${setting})
   endforeach()
+  # These passes only polish the machine code, after the sanitizers have added their checks.
+  foreach(pass cgp lsr constant-hoisting machine-cse machine-licm machine-sink peephole copyprop branch-fold
+               block-placement)
+    add_compile_options(-mllvm=-disable-${pass})
+  endforeach()
 endif()
 if(WITAN_PLANTED_BUGS)
   add_compile_definitions(WITAN_PLANTED_BUGS)
@@ -105,3 +110,12 @@ if(WITAN_SANITIZE AND NOT WITAN_FUZZ)
   list(APPEND WITAN_COLD_MODULES foundation/wire services/registry client/connection recipes/messaging recipes/tasks
        recipes/configuration recipes/placement)
 endif()
+
+# Compilers generate code that runs destructors while an exception passes. That takes up to a fifth of their time, and
+# our errors are results, not exceptions (STYLE.md). So code that is not shipped goes without this clean-up: unit tests,
+# the simulator, and the modules of a quick sanitized build. An unexpected exception there still fails its test.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  set(WITAN_NO_CLEANUP_FLAG -fignore-exceptions)
+endif()
+# The flag also drops `catch` blocks, so it spares the modules that have one, in their sources or in their tests.
+set(WITAN_CATCHING_MODULES foundation/base foundation/os services/watches client/library program/settings program/main)

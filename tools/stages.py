@@ -1,6 +1,7 @@
 """./dev test: the short tests, and then the stages of --ci or --all.
 
-Stages run one after the other, because black-box tests measure time and the machine may have only two cores.
+Stages run one after the other, because black-box tests measure time and the machine may have only two cores. Only work
+that depends on no clock runs beside them, at the lowest priority.
 """
 
 import argparse
@@ -55,7 +56,7 @@ def run_python_tests(name: str | None, tally: Tally) -> None:
 def run_fuzzer(preset: str, name: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
         fuzz.arguments(name, FUZZ_SECONDS, seeded=True, preset=preset), cwd=ROOT,
-        env=os.environ | suites.SANITIZER_ENVIRONMENT, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+        env=suites.environment_of(preset), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT, text=True, errors="replace", check=False,
     )
 
@@ -146,19 +147,31 @@ def run_planted(name: str | None, tally: Tally) -> None:
         sim.test_bugs(tally)
 
 
+def run_beside(filler: Stage, stages: Sequence[Stage], name: str | None, tally: Tally) -> None:
+    """Runs `stages`, and `filler` in the time that their tests spend waiting."""
+    filler_tally = Tally()  # a Tally is not safe for two threads
+    background = suites.background_thread()
+    filled = background.submit(run, [filler], name, filler_tally)
+    background.shutdown(wait=False)
+    run(stages, name, tally)
+    filled.result()
+    tally.merge(filler_tally)
+
+
 QUICK_LINT = Stage("lint without the analyser", partial(run_lint, lint.NO_ANALYSIS))
 QUICK_ASAN = Stage("AddressSanitizer, quick build", partial(run_sanitized, "asan-quick"))
-QUICK_FUZZERS = Stage("fuzzers, quick build", partial(run_fuzzers, "asan-quick"))
+TSAN = Stage("ThreadSanitizer", partial(run_sanitized, "tsan"))
+FIRST = (
+    Stage("long tests", run_long_tests),
+    Stage("the Python package", run_python_tests),
+    Stage("preparation", await_preparation),
+)
 # With the short tests, these stages must end within 70 minutes on two cores without any cache
 # (docs/reference/benchmarks.md).
 IN_CI = (
-    Stage("long tests", run_long_tests),
-    Stage("the Python package", run_python_tests),
-    QUICK_LINT,
-    Stage("preparation", await_preparation),
-    QUICK_ASAN,
-    Stage("ThreadSanitizer", partial(run_sanitized, "tsan")),
-    QUICK_FUZZERS,
+    *FIRST,
+    Stage("sanitizers and lint together", partial(run_beside, QUICK_LINT, (QUICK_ASAN, TSAN))),
+    Stage("fuzzers, quick build", partial(run_fuzzers, "asan-quick")),
 )
 BEYOND_CI = (
     Stage("lint", partial(run_lint, lint.SHALLOW_ANALYSIS)),
@@ -171,7 +184,7 @@ BEYOND_CI = (
     Stage("more simulated worlds", run_worlds),
     Stage("deliberate bugs", run_planted),
 )
-ALL = tuple(stage for stage in IN_CI + BEYOND_CI if stage not in (QUICK_LINT, QUICK_ASAN, QUICK_FUZZERS))
+ALL = (*FIRST, TSAN, *BEYOND_CI)  # BEYOND_CI has the thorough forms of the quick stages
 
 
 def time_since(started: float) -> str:

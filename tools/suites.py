@@ -28,6 +28,9 @@ SANITIZER_ENVIRONMENT = {
     "UBSAN_OPTIONS": "print_stacktrace=1:external_symbolizer_path=/usr/bin/addr2line",
     "TSAN_OPTIONS": "external_symbolizer_path=/usr/bin/addr2line:halt_on_error=1",
 }
+# AddressSanitizer records a stack at each allocation, which takes a third of the tests' time at the default of 30
+# frames. The depth changes only the reports, not what is found. The preset asan keeps the default.
+QUICK_ALLOCATION_FRAMES = 4
 # The summary repeats the start of each failure's message, because only the end of a long output may be kept.
 REASON_CHARACTERS = 300
 SHORT_MARKS = "not long and not accept"
@@ -113,12 +116,20 @@ def listed_unit_tests(preset):
     return [test["name"] for test in json.loads(listed.stdout)["tests"]]
 
 
+def environment_of(preset: str) -> dict[str, str]:
+    """The variables for the programs of a preset."""
+    environment = os.environ | SANITIZER_ENVIRONMENT
+    if preset == "asan-quick":
+        environment["ASAN_OPTIONS"] += f":malloc_context_size={QUICK_ALLOCATION_FRAMES}"
+    return environment
+
+
 def run_unit_tests(preset, chosen, tally):
     say(f"unit tests, {preset}")
     results = project.build_dir(preset) / "test-results"
     shutil.rmtree(results, ignore_errors=True)
     results.mkdir()
-    environment = os.environ | SANITIZER_ENVIRONMENT
+    environment = environment_of(preset)
     if chosen.gtest_filter:
         environment["GTEST_FILTER"] = chosen.gtest_filter
     outcome = results / "ctest.junit"
@@ -161,7 +172,7 @@ def run_pytest(folder, tally, *, name=None, marked=None, preset="release", at_on
     if at_once > 1:
         command += ["-n", str(at_once), "--dist", "loadfile"]
     program = project.build_dir(preset) / "witan"
-    environment = os.environ | SANITIZER_ENVIRONMENT | {"WITAN_BIN": str(program), "PYTHONDONTWRITEBYTECODE": "1"}
+    environment = environment_of(preset) | {"WITAN_BIN": str(program), "PYTHONDONTWRITEBYTECODE": "1"}
     environment |= variables or {}
     code = subprocess.run(command, cwd=ROOT, env=environment, stdin=subprocess.DEVNULL).returncode
     nothing_selected = 5
@@ -218,6 +229,11 @@ def builds_release(tally, *targets, **options):
     return True
 
 
+def background_thread() -> ThreadPoolExecutor:
+    """On Linux, nice() affects only the calling thread, and the threads and processes that this thread starts."""
+    return ThreadPoolExecutor(1, initializer=os.nice, initargs=(LOWEST_PRIORITY,))
+
+
 def run_overlapped(tally):
     """Runs the black-box tests, the unit tests and the short simulation, so that no core is idle while tests wait.
 
@@ -233,8 +249,7 @@ def run_overlapped(tally):
             sim.test(background_tally, int(project.JOBS), sim.SHORT, sim.LIBRARY_SHORT, sim.CONSUL_SHORT,
                      sim.RECIPE_SHORT)
 
-    # On Linux, nice() affects only the calling thread, and the threads and processes that this thread starts.
-    background = ThreadPoolExecutor(1, initializer=os.nice, initargs=(LOWEST_PRIORITY,))
+    background = background_thread()
     built = background.submit(builds_release, background_tally, shares_output=True)
     simulated = background.submit(simulate)
     background.shutdown(wait=False)  # unlike a `with` block, this lets Ctrl-C end the run before the last world

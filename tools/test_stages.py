@@ -1,6 +1,8 @@
 """No check of `./dev test --all` is lost between CI and `./dev accept`."""
 
+import os
 import subprocess
+import threading
 
 import pytest
 
@@ -64,3 +66,15 @@ def test_stage_that_fails_is_counted_and_later_stages_run():
     tally = suites.Tally()
     stages.run([stages.Stage("first", fail), stages.Stage("second", lambda _, own: own.add("", True))], None, tally)
     assert (tally.failures, tally.passed) == (["first"], 1)
+
+
+def test_filler_runs_meanwhile_at_the_lowest_priority_and_its_failure_counts():
+    both_run = threading.Barrier(2, timeout=60)
+
+    def fail_with_priority(_, tally):
+        both_run.wait()
+        tally.add(os.nice(0), False)
+
+    stage, tally, own_priority = stages.Stage("any", fail_with_priority), suites.Tally(), os.nice(0)
+    stages.run_beside(stage, [stage], None, tally)
+    assert tally.failures == [own_priority, suites.LOWEST_PRIORITY]
