@@ -29,7 +29,7 @@ SANITIZER_ENVIRONMENT = {
     "TSAN_OPTIONS": "external_symbolizer_path=/usr/bin/addr2line:halt_on_error=1",
 }
 # AddressSanitizer records a stack at each allocation, which takes much of the tests' time at the default of 30
-# frames. The depth changes only the reports, not what is found. The preset asan keeps the default.
+# frames. Fewer frames shorten the reports, but a single frame would hide leaks. The preset asan keeps the default.
 QUICK_ALLOCATION_FRAMES = 4
 # The summary repeats the start of each failure's message, because only the end of a long output may be kept.
 REASON_CHARACTERS = 300
