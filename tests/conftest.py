@@ -16,13 +16,17 @@ os.environ.pop("WITAN_ENDPOINTS", None)
 
 import pytest
 
+pytest.register_assert_rewrite("command_coverage")  # recommended.py imports this plugin before pytest does
+
 import consul_server
 import harness
+import hosts
 import machines
 import real_consul
 import zookeeper_server
+from recommended import Recommended
 
-pytest_plugins = ["progress_lines", "temporary_files"]
+pytest_plugins = ["command_coverage", "progress_lines", "temporary_files"]
 
 # Tests that fail because of a known bug of the server, with the reason. Add a test only together with an open issue.
 # Remove a test when it is reported as XPASS, because it passes again.
@@ -52,6 +56,9 @@ def pytest_runtest_makereport(item, call):
             state = "running" if server.running() else f"ended, status {server.process.returncode}"
             title = f"log of {server.kind} {server.name} ({state})"
             report.sections.append((title, server.log_tail()))
+        for network in machines.open_networks:
+            logging = (machine for machine in network.machines if (machine.folder / "log").exists())
+            report.sections += [(f"log of {machine.name}", machine.log()[-3000:]) for machine in logging]
 
 
 def _module_cluster(kind, request, tmp_path_factory):
@@ -150,3 +157,36 @@ def small_disk(tmp_path):
 def machine_network(tmp_path):
     with machines.network_in(tmp_path) as network:
         yield network
+
+
+@pytest.fixture
+def make_recommended(machine_network):
+    """make_recommended(size=1, flags="", ...) starts a recommended cluster for one test. All share one network."""
+    return lambda *arguments, **named: Recommended(machine_network, *arguments, **named)
+
+
+@pytest.fixture(scope="module")
+def recommended(tmp_path_factory, files_of_module):
+    """A recommended cluster of one member that all tests of a file share."""
+    with machines.network_in(tmp_path_factory.mktemp("one")) as network:
+        yield Recommended(network)
+
+
+@pytest.fixture(scope="module")
+def recommended_three(tmp_path_factory, files_of_module):
+    """The same with three members."""
+    with machines.network_in(tmp_path_factory.mktemp("three")) as network:
+        yield Recommended(network, 3)
+
+
+@pytest.fixture(scope="module")
+def shop(recommended):
+    """The machine of an application that may use the keys below /shop/."""
+    return recommended.grant("shop", "--write", "/shop/")
+
+
+@pytest.fixture(params=["shop", pytest.param("reference", marks=pytest.mark.long)])
+def recipe_host(request):
+    """Runs a test of a recipe as `shop`, and again on etcd."""
+    found = request.getfixturevalue(request.param)
+    return found if request.param == "shop" else hosts.Local(found.endpoints)

@@ -84,9 +84,9 @@ def code_and_text(error):
 class Client:
     """One connection to one server."""
 
-    def __init__(self, endpoint, timeout_s=15):
+    def __init__(self, endpoint, timeout_s=15, channel=None):
         self.timeout_s = timeout_s
-        self.channel = grpc.insecure_channel(endpoint, options=CHANNEL_OPTIONS)
+        self.channel = channel or grpc.insecure_channel(endpoint, options=CHANNEL_OPTIONS)
         self._unary = {}
 
     def close(self):

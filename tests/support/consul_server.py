@@ -32,6 +32,11 @@ def call(address, method, path, body=None, headers=None, source="127.0.0.1"):
     """Sends one request on a new connection. A body that is a list or a dict is sent as JSON. `source` is the address
     of the caller, which selects the node of agent calls."""
     connection = http.client.HTTPConnection(address, timeout=30, source_address=(source, 0))
+    return call_on(connection, method, path, body, headers)
+
+
+def call_on(connection, method, path, body=None, headers=None):
+    """Sends one request, and closes the connection."""
     try:
         connection.request(method, path, json.dumps(body) if isinstance(body, (list, dict)) else body, headers or {})
         response = connection.getresponse()

@@ -388,8 +388,8 @@ def etcdctl(endpoints, *args, stdin="", timeout_s=30):
 class RunningProcess:
     """A client program that keeps running. Tests can wait for lines of its output and send input."""
 
-    def __init__(self, argv, interactive=True, env=None):
-        self.process = subprocess.Popen(
+    def __init__(self, argv, interactive=True, env=None, popen=subprocess.Popen):
+        self.process = popen(
             argv, stdin=subprocess.PIPE if interactive else subprocess.DEVNULL,
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace", env=env,
         )

@@ -8,14 +8,18 @@ import signal
 import subprocess
 
 import harness
-from sites import Site
+from hosts import Host
+from sites import Site, as_host
 from waiting import eventually
 
 SEED = "witan.example.net"
 READY = harness.WitanServer.ready_line
 
+# The report of a failed test has the logs of their machines.
+open_networks = []
 
-class Machine:
+
+class Machine(Host):
     """Runs lines of a shell in its own folder, which is also its HOME."""
 
     def __init__(self, network, name):
@@ -25,23 +29,37 @@ class Machine:
         self.site.run("ip link set lo up")
         self.folder = network.folder / name
         self.folder.mkdir()
+        self.variables = {"PATH": f"{network.folder}/bin:/usr/sbin:{os.environ['PATH']}", "HOME": str(self.folder)}
 
     def move(self, number):
         self.address = f"10.9.0.{number}"
         self.site.run("ip -4 address flush dev eth0", f"ip address add {self.address}/24 dev eth0",
                       "ip neighbour flush dev eth0")
 
-    def _popen(self, line, **streams):
-        folder = self.network.folder
-        script = f"hostname {self.name} && mount --bind {folder}/resolv.conf /etc/resolv.conf || exit; {line}"
-        variables = {"PATH": f"{folder}/bin:/usr/sbin:{os.environ['PATH']}", "HOME": str(self.folder)}
-        words = ["setpriv", "--pdeathsig", "KILL", "unshare", "--mount", "--uts", "bash", "-c", script]
-        with self.site:
-            process = subprocess.Popen(words, cwd=self.folder, env=variables, stdin=subprocess.DEVNULL,
-                                       stderr=subprocess.STDOUT, text=True, **streams)
+    def inside(self):
+        """Within this context, the sockets, DNS queries, threads and processes of this thread belong to the machine.
+
+        Do not use grpc there, because its threads serve all tests of the process.
+        """
+        return as_host(self.site, self.name, self.network.folder / "resolv.conf")
+
+    def popen(self, words, env=None, **options):
+        """The program ends with the network."""
+        options = {"cwd": self.folder, "stdin": subprocess.DEVNULL, "text": True} | options
+        with self.inside():
+            process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *map(str, words)],
+                                       env=self.variables | (env or {}), **options)
         self.network.stack.callback(process.wait)
         self.network.stack.callback(process.kill)
         return process
+
+    def _popen(self, line, **streams):
+        return self.popen(["bash", "-c", line], stderr=subprocess.STDOUT, **streams)
+
+    def witan(self, *words, code=0, **options):
+        """Returns the standard output, after the standard error if the expected exit code is not 0."""
+        done = self.execute("witan", *words, code=code, **options)
+        return done.stderr + done.stdout if code else done.stdout
 
     def run(self, line, code=0, timeout_s=60):
         """Returns both outputs. `code` is the expected exit code; None: any."""
@@ -76,9 +94,12 @@ class Machine:
         self.process.terminate()
         assert self.process.wait(harness.STOP_TIMEOUT_S) == 0, self.log()
 
-    def wipe(self):
+    def kill(self):
         self.process.kill()
         self.process.wait()
+
+    def wipe(self):
+        self.kill()
         shutil.rmtree(self.folder / "witan-data")
 
 
@@ -86,7 +107,7 @@ class Network:
     """The operator's machine has the bridge and the DNS server."""
 
     def __init__(self, folder, stack):
-        self.folder, self.stack, self.machines = folder, stack, []
+        self.folder, self.stack, self.machines, self.names = folder, stack, [], {}
         (folder / "bin").mkdir()
         (folder / "bin/witan").symlink_to(harness.require_witan())
         (folder / "resolv.conf").write_text("nameserver 10.9.0.200\noptions timeout:1\n")
@@ -99,27 +120,35 @@ class Network:
     def serve_dns(self, flags=""):
         """Starts or replaces the DNS server."""
         if self.operator.process:
-            self.operator.process.kill()
-            self.operator.process.wait()
+            self.operator.kill()
         self.operator.start("dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --no-hosts --local=/#/ "
                             f"--addn-hosts={self.folder}/names {flags}")
         self.operator.logs("/names")
 
-    def add(self, *names):
+    def add(self, *names, kind=Machine):
         for name in names:
-            machine = Machine(self, name)
+            machine = kind(self, name)
             self.machines.append(machine)
             namespace = f"/proc/{os.getpid()}/fd/{machine.site.namespace}"
-            self.operator.site.run(f"ip link add to-{name} type veth peer name eth0 netns {namespace}",
-                                   f"ip link set to-{name} master eth0 up")
+            machine.link = f"to-{name if len(name) <= 12 else len(self.machines)}"  # Linux allows 15 characters
+            self.operator.site.run(f"ip link add {machine.link} type veth peer name eth0 netns {namespace}",
+                                   f"ip link set {machine.link} master eth0 up")
             machine.site.run("ip link set eth0 up")
             machine.move(len(self.machines))
         return self.machines[-len(names):]
 
-    def publish(self, machines):
-        """Makes SEED the name of these machines."""
+    def cut(self, machine):
+        """All packets from and to the machine vanish."""
+        self.operator.site.run(f"ip link set {machine.link} nomaster")
+
+    def heal(self, machine):
+        self.operator.site.run(f"ip link set {machine.link} master eth0")
+
+    def publish(self, machines, name=SEED):
+        """Makes `name` the name of these machines."""
         reads = self.operator.log().count("/names")
-        (self.folder / "names").write_text("".join(f"{one.address} {SEED}\n" for one in machines))
+        self.names[name] = "".join(f"{one.address} {name}\n" for one in machines)
+        (self.folder / "names").write_text("".join(self.names.values()))
         self.operator.process.send_signal(signal.SIGHUP)
         self.operator.site.run("ip neighbour flush dev eth0")
         eventually(lambda: self.operator.log().count("/names") > reads)
@@ -133,10 +162,10 @@ class Network:
         self.settles(members)
         return members
 
-    def settles(self, members):
+    def settles(self, members, operator=None):
         """Waits until exactly these machines are healthy voters, and returns the status."""
         def status():
-            found = json.loads(self.operator.run("witan status --json"))
+            found = json.loads((operator or self.operator).witan("status", "--json"))
             assert [one["name"] for one in found["members"]] == [one.name for one in members], found
             return found["voters"] == len(members) and found
 
@@ -147,7 +176,6 @@ class Network:
 def network_in(folder):
     with contextlib.ExitStack() as stack:
         network = Network(folder, stack)
+        open_networks.append(network)
+        stack.callback(open_networks.remove, network)
         yield network
-        for machine in network.machines:  # pytest shows this output after a failure
-            if machine.process:
-                print(f"---- {machine.name}\n{machine.log()[-3000:]}")

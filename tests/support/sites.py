@@ -3,20 +3,46 @@
 import contextlib
 import ctypes
 import os
+import socket
 import subprocess
 
 import pytest
 
-CLONE_NEWNET = 0x40000000
+CLONE_FS, CLONE_NEWNS, CLONE_NEWUTS, CLONE_NEWNET = 0x200, 0x20000, 0x4000000, 0x40000000
+MS_BIND, MS_REC, MS_PRIVATE = 0x1000, 0x4000, 0x40000
 LIBC = ctypes.CDLL(None, use_errno=True)
 
 
-def _own_namespace():
-    return os.open("/proc/thread-self/ns/net", os.O_RDONLY)
+def _check(result):
+    if result != 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+
+
+def _own_namespace(kind="net"):
+    return os.open(f"/proc/thread-self/ns/{kind}", os.O_RDONLY)
 
 
 def _enter(namespace):
-    assert LIBC.setns(namespace, CLONE_NEWNET) == 0, os.strerror(ctypes.get_errno())
+    _check(LIBC.setns(namespace, 0))
+
+
+@contextlib.contextmanager
+def as_host(site, name, resolv_conf):
+    """Gives this thread, and the threads and processes that it creates, a site, a host name and a DNS server."""
+    outer, folder = [_own_namespace(kind) for kind in ("net", "uts", "mnt")], os.getcwd()
+    try:
+        _enter(site.namespace)
+        _check(LIBC.unshare(CLONE_NEWNS | CLONE_NEWUTS))
+        _check(LIBC.mount(None, b"/", None, ctypes.c_ulong(MS_REC | MS_PRIVATE), None))
+        _check(LIBC.mount(bytes(resolv_conf), b"/etc/resolv.conf", None, ctypes.c_ulong(MS_BIND), None))
+        socket.sethostname(name)
+        yield
+    finally:
+        _check(LIBC.unshare(CLONE_FS))  # a thread that shares its working folder cannot change its mounts
+        for namespace in outer:
+            _enter(namespace)
+            os.close(namespace)
+        os.chdir(folder)
 
 
 class Site:
