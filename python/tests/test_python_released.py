@@ -1,11 +1,36 @@
-"""A program that uses each public class and function of release edab25c works with today's package."""
+"""The programs and the stored data of the released Python packages work with today's package."""
 
 import sys
 
+import pytest
+
 import harness
+import released_state
+import releases
+import witan
 from library_package import run
+from released_installation import PARTS
 
 
-def test_released_python_program_passes(tmp_path):
-    program = harness.REPOSITORY / "tests/released/released_python.py"
-    assert run(sys.executable, program, cwd=tmp_path) == "the Python program of 0.3.0 passes\n"
+@pytest.mark.parametrize("version, program", [
+    ("0.3.0", "released_python.py"),
+    pytest.param("0.4.0", "released_python_0_4.py", marks=pytest.mark.long),
+])
+def test_released_python_program_passes(tmp_path, version, program):
+    """Together, the programs use each public class and function."""
+    assert run(sys.executable, releases.FILES / program, cwd=tmp_path) == f"the Python program of {version} passes\n"
+
+
+@pytest.mark.parametrize("part", harness.in_long_run(*PARTS))
+def test_released_calls_of_functions_are_read_and_executed(tmp_path, part):
+    with releases.members(1, tmp_path, *released_state.FLAGS) as (member,):
+        releases.unpack("2863532-level11-killed", member.directory)
+        with witan.Client(member.run(None).wait_ready().endpoint, user="root", password="fixture") as client:
+            queue = client.queue(f"/{part}/calls")
+
+            @queue.task(name="billing.total")
+            def total(prices, discount=0):
+                return {"größe": sum(prices) - discount}
+
+            with queue.function_worker():
+                assert [total.by_id(name).result(60) for name in ("done", "waiting")] == [{"größe": 3}, {"größe": 6}]

@@ -1,4 +1,4 @@
-"""The kinds of data that release edab25c has added open whole, and still work.
+"""The kinds of data that release edab25c has added open whole, and still work, also as later releases wrote them.
 
 One secured state has quotas, auth methods, templated policies, sealed secrets of checks, strict placements, schedules
 with a time zone, limits of queues, and deleted znodes with their ACLs. That state was recorded as data directories, as
@@ -23,7 +23,6 @@ from commands import run_witan, witan
 from released_installation import PARTS, Installation, token_of
 from waiting import eventually
 
-RECORDED = json.loads((releases.FILES / "edab25c-additions.json").read_text())
 STORED_PORT = 27077  # of the peers and of the checks' target, at 127.0.0.71 to 127.0.0.77
 
 
@@ -40,11 +39,22 @@ def installation(own_network, tmp_path):
         yield made
 
 
-def unpack(kind, directory):
-    releases.unpack(f"edab25c-additions-{kind}", directory)
+@pytest.fixture(params=["edab25c", *releases.in_upgrade_run("2863532")])
+def release(request):
+    return request.param
 
 
-def check_logins(member, part):
+@pytest.fixture
+def recorded(release):
+    return json.loads((releases.FILES / f"{release}-additions.json").read_text())
+
+
+@pytest.fixture
+def unpack(release):
+    return lambda kind, directory: releases.unpack(f"{release}-additions-{kind}", directory)
+
+
+def check_logins(recorded, member, part):
     def log_in(team):
         claims = {"iss": "fixture", "aud": "consul", "nbf": 1, "exp": 7_000_000_000, "service": part, "teams": [team]}
         bearer = jwt.encode(claims, (member.directory / "jwt.key").read_text(), "EdDSA")
@@ -54,7 +64,7 @@ def check_logins(member, part):
         return member.call("PUT", f"/v1/{path}", body, {"X-Consul-Token": secret}).status
 
     assert log_in("guests").status == 403
-    secrets = (RECORDED["facts"][part]["secret"], log_in("ops").json["SecretID"])
+    secrets = (recorded["facts"][part]["secret"], log_in("ops").json["SecretID"])
     for name, status in ((part, 200), ("other", 403)):
         for secret in secrets:
             assert put(secret, f"kv/{name}/new", "1") == status
@@ -107,53 +117,53 @@ def check_strict_placement_waits_for_its_holder(installation, part):
     assert status()["partitions"][0]["epoch"] == 1
 
 
-def check_undo_restores_the_acl(installation, part, *flags):
-    installation.output(f"undo /{part}/undone --single --yes --to {RECORDED['facts'][part]['before']}", *flags)
+def check_undo_restores_the_acl(recorded, installation, part, *flags):
+    installation.output(f"undo /{part}/undone --single --yes --to {recorded['facts'][part]['before']}", *flags)
     with zk.connect(installation.member.zookeeper_listen) as connection:
         connection.value(zk.auth("digest", b"root:fixture"))
         acls, _ = connection.value(zk.get_acl(f"/{part}/undone"))
     assert acls == [zk.Acl(31, "digest", zk.digest_id(state.USER))]
 
 
-def check_opens_and_works(installation):
-    installation.check_opens_with(RECORDED["dump"])
+def check_opens_and_works(recorded, installation):
+    installation.check_opens_with(recorded["dump"])
     for part in PARTS:
-        check_logins(installation.member, part)
+        check_logins(recorded, installation.member, part)
         for check in (check_quotas, check_tasks, check_strict_placement_waits_for_its_holder):
             check(installation, part)
     check_probes_send_their_secrets()
 
 
 @pytest.mark.parametrize("kind", ["killed", *harness.in_long_run("stopped", "backup")])
-def test_released_additions_open_whole(installation, kind):
+def test_released_additions_open_whole(recorded, unpack, installation, kind):
     member = installation.member
     unpack(kind, member.directory)
     if kind == "backup":
         witan("restore", member.directory / "backup.db", "--data-dir", member.data_dir)
-    check_opens_and_works(installation)
+    check_opens_and_works(recorded, installation)
     for part in PARTS:
-        check_undo_restores_the_acl(installation, part)
+        check_undo_restores_the_acl(recorded, installation, part)
 
 
 @pytest.mark.parametrize("kind", ["encrypted", *harness.in_long_run("plain")])
-def test_released_archive_restores_each_moment(installation, kind):
+def test_released_archive_restores_each_moment(recorded, unpack, installation, kind):
     member = installation.member
     unpack(kind, member.directory)
     key = ["--key-file", member.directory / "archive.key"] if kind == "encrypted" else []
     archive = [member.directory / kind, *key]
     witan("archive", *archive, "--verify")
-    for revision, values in RECORDED["moments"].items():
+    for revision, values in recorded["moments"].items():
         witan("restore", *archive, "--to", revision, "--data-dir", member.data_dir)
         member.run(None).wait_ready()
         assert {row["key"]: row["value"] for row in installation.rows("get /moments/ --prefix")} == values
         member.kill()
         shutil.rmtree(member.data_dir)
     witan("restore", *archive, "--data-dir", member.data_dir)
-    check_opens_and_works(installation)
-    check_undo_restores_the_acl(installation, "log", "--from", *archive)  # the archive begins after the part "snap"
+    check_opens_and_works(recorded, installation)
+    check_undo_restores_the_acl(recorded, installation, "log", "--from", *archive)  # the archive begins after "snap"
 
 
-def test_released_consul_snapshot_is_restored(installation):
+def test_released_consul_snapshot_is_restored(recorded, unpack, installation):
     member = installation.member.run(None).wait_ready()
     unpack("consul", member.directory)
     installation.output("auth user add root", stdin="fixture")
@@ -161,13 +171,13 @@ def test_released_consul_snapshot_is_restored(installation):
     token, file = installation.output("auth login").strip(), member.directory / "consul.snap"
     witan("consul", "snapshot", "inspect", file)
     witan("consul", "snapshot", "restore", "-http-addr", member.consul_listen, "-token", token, file)
-    installation.check_shows(RECORDED["consul"])
+    installation.check_shows(recorded["consul"])
     for part in PARTS:
-        check_logins(member, part)
+        check_logins(recorded, member, part)
     check_probes_send_their_secrets()
 
 
-def test_released_snapshot_in_the_format_of_etcd_is_restored(tmp_path, stack):
+def test_released_snapshot_in_the_format_of_etcd_is_restored(recorded, unpack, tmp_path, stack):
     server = etcd_command.WitanAsEtcd("e", tmp_path)
     stack.callback(server.dispose)
     unpack("etcd", tmp_path)
@@ -181,7 +191,7 @@ def test_released_snapshot_in_the_format_of_etcd_is_restored(tmp_path, stack):
         "lease": [lease["granted-ttl"], lease["keys"]],
         "quotas": json.loads(witan("quota", "list", "--json", endpoints=server.endpoint)),
     }
-    assert state.without_new_fields(shown, RECORDED["etcd"]) == RECORDED["etcd"]
+    assert state.without_new_fields(shown, recorded["etcd"]) == recorded["etcd"]
 
 
 def stored_address(name):
@@ -198,7 +208,7 @@ class StoredMember(harness.WitanServer):
 
 
 @pytest.mark.long
-def test_released_spare_replaces_the_voter_of_its_zone(own_network, tmp_path, stack):
+def test_released_spare_replaces_the_voter_of_its_zone(unpack, own_network, tmp_path, stack):
     """The voter n3 does not start, so only the stored records say that its zone is c."""
 
     def start(name, *flags):

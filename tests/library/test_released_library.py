@@ -9,10 +9,11 @@ import pytest
 import harness
 import library_package
 import released_library
+import releases
 from library_package import run
 
 RELEASED = library_package.TESTS / "released"
-WITH_RECIPES = ("d5b3b0e", "edab25c")  # the releases that have a folder of headers, and recorded symbols and keys
+WITH_RECIPES = ("d5b3b0e", "edab25c", "2863532")  # the releases with a folder of headers, symbols and keys
 
 
 @pytest.mark.parametrize("headers, standard", [
@@ -32,14 +33,21 @@ def test_released_program_passes(make_consul, tmp_path, headers, standard):
     assert printed.split()[1:] == ["checks", "passed"]
 
 
-@pytest.mark.parametrize("headers", [*harness.in_long_run(*WITH_RECIPES), "new"])
-def test_released_recipes_pass_and_keep_their_keys(make_cluster, tmp_path, headers):
-    prefix, program = tmp_path / "prefix", tmp_path / "program"
+def compiled(folder, headers, source):
+    """Returns the prefix of today's library, and a program for it that was compiled with the headers of a release."""
+    prefix, program = folder / "prefix", folder / "program"
     library_package.install(prefix)
     if headers != "new":
         shutil.rmtree(prefix / "include")
         shutil.copytree(RELEASED / headers / "include", prefix / "include")
-    library_package.compile_program(prefix, RELEASED / "released_recipes.cc", program)
+    library_package.compile_program(prefix, RELEASED / source, program)
+    return prefix, program
+
+
+@pytest.mark.parametrize(
+    "headers", [*harness.in_long_run(*WITH_RECIPES[:2]), *releases.in_upgrade_run(*WITH_RECIPES[2:]), "new"])
+def test_released_recipes_pass_and_keep_their_keys(make_cluster, tmp_path, headers):
+    prefix, program = compiled(tmp_path, headers, "released_recipes.cc")
     server = make_cluster()[0]
     run(program, server.endpoint)
     symbols, keys = released_library.symbols(prefix), released_library.key_forms(server)
@@ -47,6 +55,12 @@ def test_released_recipes_pass_and_keep_their_keys(make_cluster, tmp_path, heade
         recorded = json.loads((RELEASED / f"{release}-library.json").read_text())
         assert set(recorded["symbols"]) - symbols == set(), release
         assert set(recorded["keys"]) - keys == set(), release
+
+
+@pytest.mark.parametrize("headers", [*harness.in_long_run("2863532"), *releases.in_upgrade_run("new")])
+def test_released_program_with_contexts_and_policies_passes(make_consul, tmp_path, headers):
+    _, program = compiled(tmp_path, headers, "released_0_4.cc")
+    run(program, make_consul().endpoints, cwd=tmp_path)
 
 
 @pytest.mark.long
@@ -58,7 +72,7 @@ def test_released_classes_keep_their_layout():
         assert {name: present.get(name) for name in released} == released, release
 
 
-@pytest.mark.parametrize("version, found", [("0.1", 1), ("0.2", 1), ("0.3", 1), ("0.1.0", 1), ("0.999", 0)])
+@pytest.mark.parametrize("version, found", [("0.1", 1), ("0.2", 1), ("0.3", 1), ("0.4", 1), ("0.1.0", 1), ("0.999", 0)])
 def test_find_package_accepts_released_versions(tmp_path, version, found):
     library_package.install(tmp_path / "prefix")
     (tmp_path / "CMakeLists.txt").write_text(f"""

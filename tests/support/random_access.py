@@ -35,6 +35,8 @@ class Access:
         grants = [message(*keys, rng.randrange(3)) for keys in sorted(rng.sample(RANGES, 3))]
         role = message(rng.choice([*NAMES, b"anonymous"]), b"", b"", grants, message(self.some_names()))
         rules = [message(resource, rng.choice(NAMES), rng.randrange(2), rng.randrange(4)) for resource in range(1, 5)]
+        if self.level >= 11 and rng.randrange(3) == 0:
+            rules.append(message(8, b"", 0, 2))  # acl = "write", beside which the denials count
         policy = message(name, name, b"", b"", rules)
         expires_ms = rng.choice([0, 0, 4000])
         has_logins = self.level >= 10

@@ -108,6 +108,8 @@ class Commands:
         item |= {"value": b"undone%d" % expected, "null_value": self.rarely(), "acl": rng.choice(ACLS)}
         if self.rarely():
             item |= {"companion": b"companion", "companion_value": rng.choice([b"", b"c"])}
+        if self.level >= 11:
+            item["sets_acl"] = self.rarely(4)
         kind = rng.choice([{}, {}, {"kind": 1}, {"kind": 2, "ttl_ms": 20}])
         return item | kind | {"sequence": rng.randrange(99), "parents": parents}
 
@@ -116,6 +118,8 @@ class Commands:
 
     def quota_change(self):
         limits = {"max_bytes": self.rng.randint(-1, 200), "max_keys": self.rng.randint(-1, 9)}
+        if self.level >= 11 and self.rarely(2):
+            limits |= {"limits_memory": True, "max_memory": self.rng.randrange(30_000)}
         return {"quota_change": {"prefix": self.rng.choice(PATHS[1:]), **limits}}
 
     def reverts_of_present_keys(self):
@@ -158,6 +162,10 @@ class Commands:
             command = {"revert": {"keys": [self.reverted_key(path, 0) for path in self.some_paths()]}}
         if "txn" in command:
             command["txn"]["despite_quota"] = self.rarely(2)
+        if "txn" in command and self.level >= 11:
+            command["txn"]["despite_prefixes"] = self.rarely(3)
+        if "revert" in command and self.level >= 11:
+            command["revert"]["memory_ceiling"] = self.rng.choice([0, 1000, 10**9])
         if "lease_grant" in command:
             command["lease_grant"] |= {"despite_quota": self.rarely(2), "max_owned": self.rng.randrange(3)}
         if "session_attach" in command:
@@ -178,6 +186,10 @@ class Commands:
             yield {"alarm_change": {"member": 1, "kind": alarm, "active": True}}
             yield from self.some(100)
             yield {"alarm_change": {"member": 1}}
+        if self.level >= 11:
+            # A jump (kind 0) is rare, because it drops the history, which shows the effect of each command.
+            kind = self.rng.choices([0, 1, 2], [1, 15, 4])[0]
+            yield {"restore_step": {"kind": kind, "above": self.rng.choice([5, 10**6, 2 * 10**15])}}
 
     def encoded(self, rounds=4):
         quota = [{"create": {"path": QUOTA + name}} for name in (b"", b"/zookeeper_limits", b"/zookeeper_stats")]

@@ -38,8 +38,8 @@ class Installation(contextlib.ExitStack):
     def rows(self, words):
         return [json.loads(line) for line in self.output(f"{words} --json").splitlines()]
 
-    def start(self, words, program):
-        process = self.enter_context(subprocess.Popen([*self.argv(words), "--", program]))
+    def start(self, words, program, *flags):
+        process = self.enter_context(subprocess.Popen([*self.argv(words), *flags, "--", program]))
         self.callback(process.kill)
 
     def consul(self, path, owner="root", method="GET"):

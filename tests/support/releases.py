@@ -6,6 +6,8 @@ import lzma
 import shutil
 import subprocess
 
+import pytest
+
 import consul_server
 import harness
 
@@ -18,6 +20,11 @@ def program(release):
     path = harness.REPOSITORY / "build" / "released" / release / "build" / "release" / "witan"
     assert path.exists(), f"there is no {path}; ./dev accept upgrade builds it"
     return str(path)
+
+
+def in_upgrade_run(*values):
+    """Parameters of a test that only `./dev accept upgrade` uses."""
+    return [pytest.param(value, marks=[pytest.mark.accept, pytest.mark.released]) for value in values]
 
 
 def has_consul(release):

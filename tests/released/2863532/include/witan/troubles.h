@@ -1,0 +1,25 @@
+// Troubles: the failures that a client keeps retrying in the background, for the log of a program.
+//
+//   const auto troubles = witan::watch_troubles(client, [](const witan::Error& error) { warn(error.message); });
+#pragma once
+
+#include <functional>
+
+#include "witan/client.h"
+#include "witan/export.h"
+#include "witan/result.h"
+
+namespace witan {
+
+// Calls `on_trouble` while the client or any object of the client fails again and again:
+//   Invalid      the password or a certificate is rejected
+//   Refused      a right is missing
+//   Exhausted    a session gets no lease because of a quota or a limit, or a quota has refused writes for 10 s
+//   Io           the cache file of a Config cannot be written, or that of a Service cannot be used
+//   NotFound     the guard of a Service has begun to keep instances; reported at once
+//   Unavailable  no member has served a request for 10 s, or TLS keeps a lease from being renewed
+// A refusal is reported when it has recurred for 2 s, and at once if it hits the renewal of a lease. Refusals and
+// outages are each reported at most once a minute. A client with wrong addresses or options reports its error once.
+[[nodiscard]] WITAN_API Watch watch_troubles(const Client& client, std::function<void(const Error&)> on_trouble);
+
+}  // namespace witan
