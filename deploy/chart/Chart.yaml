@@ -1,4 +1,4 @@
 apiVersion: v2
 name: witan
 description: One replicated tree for the clients of etcd, ZooKeeper and Consul
-version: 0.4.0
+version: 0.5.0

@@ -114,6 +114,8 @@ ETCD = {
     "RoleGrantPermission": unary(ROOT, lambda t: {"name": t.name, "perm": {"key": b"k"}}),
     "RoleRevokePermission": unary(ROOT, lambda t: {"role": t.name, "key": b"x", "range_end": b"y"}),
     "/witan.Access/Check": (RIGHT, check_access, None),
+    "/witan.Access/Explain": (EVERYBODY, call_trial, None),
+    "/witan.Access/Issue": (ROOT, call_trial, None),
     "/witan.Access/StartTrial": (ROOT, call_trial, "access control is on"),
     "/witan.Access/StopTrial": (ROOT, call_trial, None),
     "/witan.Access/TrialReport": (ROOT, call_trial, None),

@@ -7,7 +7,7 @@ witan_module(
           methods.cc page_calls.cc queue_call.cc reads_many.cc request.cc server.cc service.cc snapshot.cc
           snapshot_padding.cc
           access_trial.cc audit_target.cc reserve.cc watch.cc quotas.cc keep_alive.cc large_requests.cc archive.cc
-          history.cc
+          history.cc access_explain.cc access_issue.cc
   HEADERS audit_target.h auth_calls.h call.h callers.h connection.h counts.h delete_guard.h
           encode.h errors.h event.h handlers.h header.h http.h large_reads.h long_answer.h
           lower.h member_urls.h options.h page_calls.h queue_call.h reads_many.h request.h server.h service.h

@@ -41,7 +41,7 @@ void reply_with_header(Service& service, CallKey call) {
   service.transport().reply(call, response);
 }
 
-void change_tables(Service& service, CallKey call, TableChanges::Plan plan) {
+void change_tables(Service& service, CallKey call, TableChanges::Plan plan, Function<void(Service&, CallKey)> reply) {
   // Imported users without passwords come without the secret that signs tokens, so the first change adds the secret.
   auto with_secret = [&service, plan = std::move(plan)](const auth::Tables& tables, auth::Change& change) mutable {
     if (tables.settings.enabled) service.access().enable(change);
@@ -49,8 +49,8 @@ void change_tables(Service& service, CallKey call, TableChanges::Plan plan) {
   };
   service.access().changes().run(
       std::string(service.transport().subject(call)), std::move(with_secret),
-      [&service, call](const Result<>& changed) {
-        changed ? reply_with_header(service, call) : service.fail(call, status_of_access(changed.error()));
+      [&service, call, reply = std::move(reply)](const Result<>& changed) mutable {
+        changed ? reply(service, call) : service.fail(call, status_of_access(changed.error()));
       },
       service.transport().requester(call));
 }

@@ -1,6 +1,7 @@
 // The steps that the calls of the service Auth share.
 #pragma once
 
+#include <string>
 #include <string_view>
 
 #include "api/etcd/service.h"
@@ -15,11 +16,14 @@ Result<> refuse_with(Error error);
 Status status_of_access(const witan::Error& error);
 // Errors: `empty`, or Invalid for a name that is too long.
 Result<> check_name(std::string_view name, Error empty);
+// A step of a plan. Error: that for RoleNotFound.
+Result<> give_role(Service& service, const auth::Tables& tables, auth::User& user, const std::string& role);
 // Sends a response that has only a header, as all responses to changes do.
 void reply_with_header(Service& service, CallKey call);
 
-// Commits the plan as the caller of `call`, and answers the call.
-void change_tables(Service& service, CallKey call, TableChanges::Plan plan);
+// Commits the plan as the caller of `call`, and answers the call. After success, `reply` sends the answer.
+void change_tables(Service& service, CallKey call, TableChanges::Plan plan,
+                   Function<void(Service&, CallKey)> reply = &reply_with_header);
 // Calls `answer` with current tables. A caller without the rights of root gets an error if `is_own` is null or returns
 // false for the caller's record.
 void read_tables(Service& service, CallKey call, Function<bool(const auth::User&)> is_own,

@@ -7,6 +7,7 @@
 
 #include "api/etcd/auth_calls.h"
 #include "api/etcd/handlers.h"
+#include "core/store/feature_level.h"
 #include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
@@ -41,6 +42,15 @@ void change_user(Service& service, CallKey call, std::string name, Edit edit) {
 
 }  // namespace
 
+Result<> give_role(Service& service, const auth::Tables& tables, auth::User& user, const std::string& role) {
+  const bool has_level = service.client().view().feature_level >= store::kFeatureOfGrants;
+  const bool needs_no_record = role == auth::kRoot || (has_level && is_maintenance_role(tables, role));
+  if (!needs_no_record && tables.role(role) == nullptr) return refuse_with(Error::RoleNotFound);
+  if (std::ranges::count(user.roles, role) == 0) user.roles.push_back(role);
+  std::ranges::sort(user.roles);
+  return {};
+}
+
 void auth_user_add(Service& service, CallKey call, std::string_view message) {
   etcdserverpb::AuthUserAddRequest request;
   if (!service.parse(call, message, request)) return;
@@ -63,8 +73,7 @@ void auth_user_change_password(Service& service, CallKey call, std::string_view 
   if (!service.parse(call, message, request)) return;
   with_hash(service, call, request, [&service, call, name = request.name()](std::string hash) {
     change_user(service, call, name, [hash = std::move(hash)](const auth::Tables& tables, auth::User& user) {
-      user.password = hash;
-      user.credentials = tables.revision + 1;
+      user.set_password(hash, tables.revision + 1);
       return Result<>();
     });
   });
@@ -85,11 +94,8 @@ void auth_user_grant_role(Service& service, CallKey call, std::string_view messa
   etcdserverpb::AuthUserGrantRoleRequest request;
   if (!service.parse(call, message, request)) return;
   change_user(service, call, request.user(),
-              [role = request.role()](const auth::Tables& tables, auth::User& user) -> Result<> {
-                if (role != auth::kRoot && tables.role(role) == nullptr) return refuse_with(Error::RoleNotFound);
-                if (std::ranges::count(user.roles, role) == 0) user.roles.push_back(role);
-                std::ranges::sort(user.roles);
-                return {};
+              [&service, role = request.role()](const auth::Tables& tables, auth::User& user) {
+                return give_role(service, tables, user, role);
               });
 }
 

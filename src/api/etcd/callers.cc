@@ -8,7 +8,6 @@
 #include "api/etcd/handlers.h"
 
 namespace witan::api::etcd {
-namespace {
 
 bool passes(Gate gate, const auth::Standing& who) {
   using auth::Resource;
@@ -18,14 +17,14 @@ bool passes(Gate gate, const auth::Standing& who) {
     case Gate::Judged: return true;
     case Gate::User: return is_user(who);
     case Gate::Operator: return who.rights->allows(Resource::Operator, Verb::Write);
+    case Gate::Backup: return who.may_back_up();
+    case Gate::Compact: return who.may_compact();
     case Gate::Root: break;
   }
   return who.rights->is_root();
 }
 
 std::string_view name_of(const Method& method) { return method.path.substr(method.path.rfind('/') + 1); }
-
-}  // namespace
 
 std::string_view token_of_call(const wire::Metadata& metadata) {
   constexpr std::string_view kBearer = "Bearer ";

@@ -17,6 +17,10 @@
 
 namespace witan::api::etcd {
 
+// True if the gate lets the caller through. Gate::Judged lets every caller through.
+bool passes(Gate gate, const auth::Standing& who);
+// The last part of the path: "Put".
+std::string_view name_of(const Method& method);
 // The token of a call; empty if it has none.
 std::string_view token_of_call(const wire::Metadata& metadata);
 

@@ -32,6 +32,8 @@ void cluster_member_add(Service& service, CallKey call, std::string_view message
 void cluster_member_remove(Service& service, CallKey call, std::string_view message);
 void cluster_member_update(Service& service, CallKey call, std::string_view message);
 void cluster_member_list(Service& service, CallKey call, std::string_view message);
+// MemberList for `witan status`, which tells the members apart by their URLs, and so gets no Options::lasting_names.
+void cluster_member_inquiry(Service& service, CallKey call, std::string_view message);
 void cluster_member_promote(Service& service, CallKey call, std::string_view message);
 
 // Maintenance
@@ -65,6 +67,8 @@ void auth_role_revoke_permission(Service& service, CallKey call, std::string_vie
 
 // witan.Access, which etcd does not have
 void access_check(Service& service, CallKey call, std::string_view message);
+void access_explain(Service& service, CallKey call, std::string_view message);
+void access_issue(Service& service, CallKey call, std::string_view message);
 void access_start_trial(Service& service, CallKey call, std::string_view message);
 void access_stop_trial(Service& service, CallKey call, std::string_view message);
 void access_trial_report(Service& service, CallKey call, std::string_view message);

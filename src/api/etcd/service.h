@@ -55,6 +55,10 @@ class Service {
   // Guards callbacks that can run after the Service is destroyed. Callbacks of the client need no guard.
   const Guard& guard() const { return guard_; }
 
+  // True for one election timeout after on_leader_lost().
+  bool expects_leader_soon() const { return loop_.now() < election_ends_; }
+  void on_leader_lost() { election_ends_ = loop_.now() + options_.election_timeout; }
+
   // Response header of this member with the revision and term of a reply.
   Header header(store::Revision revision, uint64_t term) const;
   // Response header with the latest revision and term that this loop knows.
@@ -91,6 +95,7 @@ class Service {
   Counts counts_;
   env::Turns turns_;
   MemoryAccounts accounts_{loop_, options_.memory, log_};
+  Instant election_ends_;
   Guard guard_;
 };
 
@@ -109,6 +114,8 @@ enum class Gate : uint8_t {
   Judged,    // the member judges the keys and leases of the request, or the handler does
   User,      // every user and token, and callers without credentials if their role has a right on keys
   Operator,  // root, and Consul's `operator = "write"`
+  Backup,    // root, and auth::kBackupRole
+  Compact,   // root, and auth::kCompactRole
   Root,
 };
 

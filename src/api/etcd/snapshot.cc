@@ -53,7 +53,7 @@ class SnapshotCall final : public StreamHandler {
   void on_user_agent() override { is_foreign_ = service_.client().view().feature_level >= store::kFeatureOfRecovery; }
   void on_writable() override { read(); }
   void on_access() override {
-    if (!service_.access().standing(service_.transport().subject(call_)).rights->is_root()) {
+    if (!service_.access().standing(service_.transport().subject(call_)).may_back_up()) {
       service_.fail(call_, Error::PermissionDenied);
     }
   }

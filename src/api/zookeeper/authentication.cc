@@ -8,6 +8,13 @@
 #include "foundation/base/check.h"
 
 namespace witan::api::zookeeper {
+namespace {
+
+bool has_sasl_secrets(const auth::Tables& tables) {
+  return std::ranges::any_of(tables.users, [](const auth::User& user) { return !user.sasl_secret.empty(); });
+}
+
+}  // namespace
 
 ErrorCode Authentication::authenticate(const AuthRequest& request) {
   if (request.scheme == "digest" && !options_.digest_logins) return ErrorCode::AuthFailed;
@@ -18,13 +25,28 @@ ErrorCode Authentication::authenticate(const AuthRequest& request) {
 
 // Clients that are configured for SASL send tokens to every server. A server without SASL replies with an empty token,
 // and the client continues without a SASL identity (ZooKeeperServer.processSasl).
-std::expected<Chain, ErrorCode> Authentication::answer_token(std::string_view token, WallTime now) {
-  if (options_.sasl_users == nullptr) return encode_body(SaslReply{});
-  if (exchange_ == nullptr) exchange_ = std::make_unique<DigestMd5>(*options_.sasl_users, nonces_.next(now));
-  const std::optional<std::string> answer = exchange_->answer(token);
+std::expected<Chain, ErrorCode> Authentication::answer_token(std::string_view token, WallTime now,
+                                                             const auth::Tables& tables) {
+  if (exchange_ == nullptr) {
+    static const SaslUsers kNoUsers;
+    if (options_.sasl_users == nullptr && !has_sasl_secrets(tables)) return encode_body(SaslReply{});
+    const bool has_passwords = options_.sasl_users != nullptr && !options_.kerberos;
+    exchange_ = std::make_unique<DigestMd5>(has_passwords ? *options_.sasl_users : kNoUsers, nonces_.next(now));
+  }
+  const std::optional<std::string> answer = exchange_->answer(token, tables);
   if (!answer) return std::unexpected(ErrorCode::AuthFailed);
-  if (exchange_->done()) identities_.add_sasl_user(exchange_->user(), exchange_->is_super());
+  if (exchange_->granted_credentials() != 0) {
+    identities_.add_granted_sasl_user(exchange_->user(), exchange_->granted_credentials());
+  } else if (exchange_->done()) {
+    identities_.add_sasl_user(exchange_->user(), exchange_->is_super());
+  }
   return encode_body(SaslReply{.token = *answer});
+}
+
+// The client of DIGEST-MD5 begins with an empty token, and that of Kerberos with its ticket.
+bool Authentication::is_ticket(std::string_view token, const auth::Tables& tables) const {
+  const bool begins_digest = kerberos_ == nullptr && token.empty() && has_sasl_secrets(tables);
+  return options_.kerberos && exchange_ == nullptr && !begins_digest;
 }
 
 void Authentication::answer_ticket(env::Loop& home, std::string_view token, Function<void(Result<Chain>)> done) {

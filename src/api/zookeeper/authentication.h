@@ -30,10 +30,12 @@ class Authentication {
   // Adds the identity of an auth packet. Returns Ok or AuthFailed.
   ErrorCode authenticate(const AuthRequest& request);
   // Returns the body of the reply to a SASL token. AuthFailed: the token is rejected, as are all later ones.
-  std::expected<Chain, ErrorCode> answer_token(std::string_view token, WallTime now);
+  std::expected<Chain, ErrorCode> answer_token(std::string_view token, WallTime now, const auth::Tables& tables = {});
   // The same with Options::kerberos. `done` runs on `home` after this call has returned, unless this object has ended.
   // The error is for the log. Only one call may be in progress.
   void answer_ticket(env::Loop& home, std::string_view token, Function<void(Result<Chain>)> done);
+  // True if the token is for answer_ticket().
+  bool is_ticket(std::string_view token, const auth::Tables& tables) const;
   // False if Options::required_schemes demands a further identity.
   bool is_sufficient() const;
   // The user of the SASL exchange; empty if the client has named none yet.

@@ -265,11 +265,13 @@ void Connection::refuse_session() {
 // Each transaction records its subject as the holder of its session. The empty transaction does so for a client that
 // only reads. Its outcome is ignored, because the client must not lose its connection for it.
 void Connection::announce_login() {
-  if (has_announced_login_ || stage_ != Stage::Open || !context_.access.judge().identifies_callers()) return;
+  if (stage_ != Stage::Open || !context_.access.judge().identifies_callers()) return;
   const std::string_view subject = authentication_.identities().subject();
-  if (subject.empty() || session_.read_only) return;
+  if (subject == announced_subject_ || session_.read_only) return;
   if (context_.client.view().feature_level < store::kFeatureOfHolders) return;
-  has_announced_login_ = true;
+  announced_subject_ = subject;
+  // The client of an ended certificate keeps its new session, so that its requests get a clear denial.
+  if (context_.access.judge().is_revoked(subject)) return;
   const node::Caller caller{.session = session_.id, .generation = session_.generation, .principals = {subject}};
   context_.client.propose(caller, store::ZnodeTxn(), [](const node::Outcome& /*outcome*/) {});
 }

@@ -126,7 +126,7 @@ class Connection final : private env::ConnectionHandler, private MemoryHolder {
   bool with_read_only_ = false;  // the client's connect request had the read-only byte
   bool is_new_session_ = false;
   bool saw_lost_state_ = false;  // the zxid of the connect request is a skipped revision (core B5)
-  bool has_announced_login_ = false;
+  std::string announced_subject_;
   bool has_secret_password_ = false;  // see has_secret_password()
   env::TimerId timer_ = 0;
   Guard guard_;

@@ -70,22 +70,6 @@ std::optional<std::string> take_value(std::string_view& rest) {
   return out;
 }
 
-// RFC 2831 2.1.2.1: a text is digested in ISO 8859-1 if all its characters exist there, otherwise in UTF-8. `text` is
-// UTF-8.
-std::string for_digest(std::string_view text) {
-  std::string out;
-  for (size_t i = 0; i < text.size(); ++i) {
-    const auto c = static_cast<unsigned char>(text[i]);
-    if (c < 0x80) {
-      out.push_back(text[i]);
-      continue;
-    }
-    if ((c != 0xc2 && c != 0xc3) || i + 1 == text.size()) return std::string(text);
-    out.push_back(static_cast<char>((c & 3) << 6 | (static_cast<unsigned char>(text[++i]) & 0x3f)));
-  }
-  return out;
-}
-
 std::string joined(std::initializer_list<std::string_view> parts) { return fmt::format("{}", fmt::join(parts, ":")); }
 
 std::string hex_of(const Md5& digest) {
@@ -102,13 +86,10 @@ bool same(std::string_view a, std::string_view b) {
 }
 
 // Computes the client's digest, or with an empty `method` the server's (RFC 2831 2.1.2.1, 2.1.3).
-std::optional<std::string> digest_of(const Directives& given, std::string_view method, std::string_view user,
-                                     std::string_view realm, std::string_view password) {
-  const auto secret = md5(joined({for_digest(user), for_digest(realm), for_digest(password)}));
-  if (!secret) return std::nullopt;
+std::optional<std::string> digest_of(const Directives& given, std::string_view method, std::string_view secret) {
   const std::string_view nonce = given.find("nonce")->second;
   const std::string_view cnonce = given.find("cnonce")->second;
-  std::string a1 = joined({{reinterpret_cast<const char*>(secret->data()), secret->size()}, nonce, cnonce});
+  std::string a1 = joined({secret, nonce, cnonce});
   if (const auto acts_as = given.find("authzid"); acts_as != given.end()) a1 += ":" + acts_as->second;
   const auto one = md5(a1);
   const auto two = md5(joined({method, given.find("digest-uri")->second}));
@@ -143,7 +124,7 @@ std::string NonceSource::next(WallTime now) {
 DigestMd5::DigestMd5(const SaslUsers& users, std::string nonce, Service service)
     : users_(users), nonce_(std::move(nonce)), service_(service) {}
 
-std::optional<std::string> DigestMd5::answer(std::string_view token) {
+std::optional<std::string> DigestMd5::answer(std::string_view token, const auth::Tables& tables) {
   const Step step = std::exchange(step_, Step::Refused);
   if (token.size() > kMaxToken) return std::nullopt;
   if (step == Step::Challenge) {
@@ -152,7 +133,7 @@ std::optional<std::string> DigestMd5::answer(std::string_view token) {
   }
   if (step != Step::Response) return std::nullopt;
   const std::optional<Directives> given = parse_directives(token);
-  return given ? check(*given) : std::nullopt;
+  return given ? check(*given, tables) : std::nullopt;
 }
 
 std::string DigestMd5::challenge() const {
@@ -161,7 +142,7 @@ std::string DigestMd5::challenge() const {
 
 // An unknown user fails at the same step as a wrong password, so that the time does not reveal which users exist. The
 // authorization id (authzid) is ignored: the client acts as the user that it authenticated as.
-std::optional<std::string> DigestMd5::check(const Directives& given) {
+std::optional<std::string> DigestMd5::check(const Directives& given, const auth::Tables& tables) {
   const auto value = [&](std::string_view name) {
     const auto at = given.find(name);
     return at == given.end() ? std::optional<std::string_view>() : at->second;
@@ -178,11 +159,19 @@ std::optional<std::string> DigestMd5::check(const Directives& given) {
   std::string user = java_text(*value("username"));
   const auto known = users_.passwords.find(user);
   const std::string_view password = known == users_.passwords.end() ? std::string_view() : known->second;
-  const auto expected = digest_of(given, "AUTHENTICATE", user, service_.host, password);
-  const auto proof = digest_of(given, "", user, service_.host, password);
-  const bool proved = expected && proof && same(*expected, *value("response"));
+  const auto proves = [&](std::string_view secret) {
+    const auto expected = digest_of(given, "AUTHENTICATE", secret);
+    return expected && same(*expected, *value("response")) && !secret.empty();
+  };
+  const auth::User* const granted = tables.user(user);
+  const std::string own_secret = auth::sasl_secret_of({user, password, service_.host});
+  const std::string granted_secret = granted == nullptr ? "" : granted->sasl_secret;
+  const bool is_own = proves(own_secret) && known != users_.passwords.end();
+  const bool is_granted = proves(granted_secret);
+  const auto proof = digest_of(given, "", is_own ? own_secret : granted_secret);
   claimed_user_ = user;
-  if (!proved || known == users_.passwords.end()) return std::nullopt;
+  if (!proof || (!is_own && !is_granted)) return std::nullopt;
+  if (!is_own) granted_credentials_ = granted->credentials;
   user_ = std::move(user);
   step_ = Step::Done;
   return "rspauth=" + *proof;

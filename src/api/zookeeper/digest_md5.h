@@ -11,6 +11,8 @@
 #include <string_view>
 #include <vector>
 
+#include "core/auth/sasl_secret.h"
+#include "core/auth/tables.h"
 #include "foundation/base/time.h"
 
 namespace witan::api::zookeeper {
@@ -47,7 +49,7 @@ class DigestMd5 {
   // The service that a client must name in its response. All ZooKeeper servers have the same name and host.
   struct Service {
     std::string_view name = "zookeeper";
-    std::string_view host = "zk-sasl-md5";  // also the realm
+    std::string_view host = auth::kSaslRealm;  // also the realm
   };
 
   // `users` outlives the exchange. `nonce` is an unpredictable text without quotes, used for one exchange only.
@@ -56,12 +58,15 @@ class DigestMd5 {
 
   // Returns the reply to a client's token. The first reply is the challenge, whatever the token contains. The second
   // proves that the server, too, knows the password. Nullopt: the token is rejected, as are all later ones.
-  std::optional<std::string> answer(std::string_view token);
+  // A password is right if it is in `users`, or if `tables` has its secret.
+  std::optional<std::string> answer(std::string_view token, const auth::Tables& tables = {});
 
   // The client is authenticated as user().
   bool done() const { return step_ == Step::Done; }
   const std::string& user() const { return user_; }
   bool is_super() const;
+  // auth::User::credentials, if the password is that of a user of the tables; otherwise 0.
+  uint32_t granted_credentials() const { return granted_credentials_; }
   // The user that the response named, also with a wrong password. Only for the audit log.
   const std::string& claimed_user() const { return claimed_user_; }
 
@@ -69,7 +74,7 @@ class DigestMd5 {
   enum class Step : uint8_t { Challenge, Response, Done, Refused };
 
   std::string challenge() const;
-  std::optional<std::string> check(const Directives& given);
+  std::optional<std::string> check(const Directives& given, const auth::Tables& tables);
 
   const SaslUsers& users_;
   const std::string nonce_;
@@ -77,6 +82,7 @@ class DigestMd5 {
   Step step_ = Step::Challenge;
   std::string user_;
   std::string claimed_user_;
+  uint32_t granted_credentials_ = 0;
 };
 
 // Whether an ACL may contain `id` in the scheme "sasl". ZooKeeper accepts valid Kerberos principals: any text without

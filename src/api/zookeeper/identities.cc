@@ -58,10 +58,19 @@ void Identities::add_sasl_user(std::string_view user, bool is_super) {
   set_subject(auth::user_subject(user, 0));
 }
 
+// The principal "sasl:super" would match the ACLs of all other users, which no grant includes.
+void Identities::add_granted_sasl_user(std::string_view user, uint32_t credentials) {
+  sasl_ids_ = true;
+  if (user != "super") add(fmt::format("{}:{}", kSasl, user));
+  set_subject(auth::user_subject(user, credentials));
+}
+
 void Identities::use_access(AccessControl& access, const env::PeerInfo& peer, std::string_view x509_super) {
   access_ = &access;
   under_control_ = access.enabled();
   x509_ids_ = peer.encrypted;
+  // A revocation could not end the rights of a superuser, so no certificate of `witan grant` gives them.
+  if (has_issued_certificate(peer)) x509_super = {};
   if (!peer.java_subject.empty()) add(fmt::format("{}:{}", kX509, peer.java_subject));
   if (peer.subject != peer.java_subject) {
     other_x509_ = fmt::format("{}:{}", kX509, peer.subject);

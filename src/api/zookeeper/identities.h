@@ -30,6 +30,8 @@ class Identities {
 
   // Adds the identity of a user that was authenticated by SASL.
   void add_sasl_user(std::string_view user, bool is_super);
+  // The same for a user of the tables, with the revision of its password. Lets ACLs have the scheme sasl.
+  void add_granted_sasl_user(std::string_view user, uint32_t credentials);
 
   // Adds the identity of a certificate, and lets rights count from now on. `access` must outlive this object.
   void use_access(AccessControl& access, const env::PeerInfo& peer, std::string_view x509_super = {});

@@ -425,8 +425,10 @@ void Requests::refuse_login(Number number, std::string_view user) {
 void Requests::handle(Number number, const SaslRequest& request) {
   replies_.waiting(number)->zxid = 0;
   const size_t before = authentication_.identities().principals().size();
-  if (!context_.options.kerberos) {
-    auto answer = authentication_.answer_token(request.token, context_.loop.wall());
+  // The tables are at least as new as the connection, because its session was logged and applied (core L5a).
+  const auth::Tables& tables = context_.access.judge().tables();
+  if (!authentication_.is_ticket(request.token, tables)) {
+    auto answer = authentication_.answer_token(request.token, context_.loop.wall(), tables);
     return answer_sasl(number, before,
                        answer ? Result<Chain>(std::move(*answer)) : fail(Code::Refused, "wrong user or password"));
   }

@@ -6,10 +6,12 @@
 #include <utility>
 #include <variant>
 
+#include "client/connection/denial.h"
 #include "client/connection/server_version.h"
 #include "client/connection/session.h"
 #include "client/connection/watch_stream.h"
 #include "foundation/base/planted.h"
+#include "foundation/env/shared_name.h"
 
 namespace witan::client {
 namespace {
@@ -22,6 +24,11 @@ constexpr Duration kPingAfter = seconds(6);
 // A call leaves a member that has refused so many tokens. Fewer refusals are common while an operator changes users,
 // and a new connection would make the outcomes of other writes unknown.
 constexpr int kRefusalsOfMember = 4;
+
+// A member that has served a request within this time is not asked whether it has a leader, so that busy clients keep
+// their connections during a short election.
+constexpr Duration kTrustAfterService = seconds(1);
+constexpr std::string_view kNoLeaderError = "etcdserver: no leader";
 
 // Maximum timeout of the read for which writes wait, so that the pauses between its attempts stay short.
 constexpr Duration kLongestRevisionRead = seconds(5);
@@ -39,7 +46,7 @@ struct KnownError {
   Code code;
 };
 constexpr KnownError kKnownErrors[] = {
-    {"etcdserver: no leader", Code::Unavailable},
+    {kNoLeaderError, Code::Unavailable},
     {"etcdserver: leader changed", Code::Unavailable},  // returned for reads only
     {"etcdserver: rpc not supported for learner", Code::Unavailable},
     {"etcdserver: too many requests", Code::Exhausted},
@@ -100,7 +107,8 @@ Error error_of(const RpcResult& result) {
 }
 
 Api::Api(env::Loop& loop, Channel& channel, std::vector<env::Address> endpoints, Rng rng)
-    : loop_(loop), channel_(channel), rng_(std::move(rng)), watch_stream_(std::make_unique<WatchStream>(*this)) {
+    : loop_(loop), channel_(channel), rng_(std::move(rng)), members_(env::attempts_for(endpoints)),
+      watch_stream_(std::make_unique<WatchStream>(*this)) {
   rng_.shuffle(std::span<env::Address>(endpoints));
   channel_.set_endpoints(std::move(endpoints), Channel::Choice::InTurn);
   channel_.set_keep_alive(kPingAfter);
@@ -171,6 +179,9 @@ void Api::call(std::string_view path, std::string request, Effect effect, Durati
 template <class Request, class Response>
 void Api::start(std::string_view path, const Request& request, Kind kind, Duration timeout, Done<Response> done) {
   Call call{.path = path, .request = encode(request), .kind = kind, .deadline = loop_.now() + timeout};
+  if constexpr (std::is_same_v<Request, RangeRequest>) call.seeks_leader = !request.serializable;
+  // A session leaves its member by its own timeouts. Otherwise each election would move the idle clients.
+  if constexpr (std::is_same_v<Request, LeaseKeepAliveRequest>) call.seeks_leader = false;
   const size_t counted = writes(call) ? 1 : 0;
   writing_ += counted;
   call.done = [this, counted, done = std::move(done)](Result<std::string> bytes) mutable {
@@ -296,26 +307,49 @@ void Api::send(Call call) {
   call.sent = loop_.now();
   const Duration rest = call.deadline - call.sent;
   const Duration span = call.kind == Kind::Repeatable ? std::min(rest, std::max(rest / 2, kShortestAttempt)) : rest;
+  const bool is_trusted = served_ != Instant() && call.sent < served_ + kTrustAfterService;
+  call.demanded_leader = call.seeks_leader && !is_trusted && passed_members_ + 1 < members_;
+  Channel::Headers headers;
+  if (call.demanded_leader) headers.emplace_back("hasleader", "true");
   std::string path(call.path);
   std::string request = call.request;  // a copy, because every kind of call is repeated after a login
   channel_.call(std::move(path), std::move(request), span,
                 guard_.wrap([this, call = std::move(call)](RpcResult result) mutable {
                   on_result(std::move(call), std::move(result));
-                }));
+                }),
+                std::move(headers));
 }
 
 void Api::on_result(Call call, RpcResult result) {
   if (result.ok()) {
     served_ = loop_.now();
+    passed_members_ = 0;
     troubles_.on_served();
     return call.done(std::move(result.message));
   }
+  if (call.demanded_leader && result.error == kNoLeaderError) return pass_member(std::move(call));
   Error error = error_of(result);
   if (needs_login(call, error)) return log_in_again(std::move(call), std::move(error));
-  const bool lacks_right = Login::is_denial(error) && !is_optional_probe(call.path, call.request);
-  if (result.rejected || Login::is_refusal(error) || lacks_right) troubles_.on_refusal(error);
+  const bool lacks_right =
+      error.code == Code::Refused && Login::is_denial(error) && !is_optional_probe(call.path, call.request);
+  if (lacks_right) {
+    auto report = guard_.wrap([this, done = std::move(call.done)](Error explained) mutable {
+      troubles_.on_refusal(explained);
+      done(std::unexpected(std::move(explained)));
+    });
+    return explain_denial(channel_, {call.path, call.request, std::move(error)}, call.deadline - loop_.now(),
+                          std::move(report));
+  }
+  if (result.rejected || Login::is_refusal(error)) troubles_.on_refusal(error);
   if (is_full_quota(error)) troubles_.on_full_quota(error);
   on_error(std::move(call), std::move(error));
+}
+
+// The other calls on the connection get their answers first, so that their outcomes do not become unknown.
+void Api::pass_member(Call call) {
+  if (!channel_.is_leaving()) ++passed_members_;
+  channel_.leave();
+  attempt(std::move(call));
 }
 
 bool Api::needs_login(const Call& call, const Error& error) const {

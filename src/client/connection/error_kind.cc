@@ -59,6 +59,7 @@ constexpr ErrorText kErrorTexts[] = {
     {ErrorKind::NotEnoughStarted, "etcdserver: re-configuration failed due to not enough started members"},
     {ErrorKind::Unhealthy, "etcdserver: unhealthy cluster"},
 
+    {ErrorKind::UnknownAccessMethod, "witan: issued credentials need feature level "},
     {ErrorKind::UnknownService, "unknown service"},
     {ErrorKind::UnknownAccessMethod, "unknown method ", " for service witan.Access"},
 };

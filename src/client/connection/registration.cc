@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "client/connection/backoff.h"
+#include "client/connection/error_kind.h"
 #include "foundation/base/guard.h"
 #include "foundation/env/timer.h"
 
@@ -51,6 +52,7 @@ class Registration::Writer {
       : session_(session), api_(session.api()), service_(std::move(entry.service)),
         token_(fmt::format("{:0{}x}", entry.token, kFenceDigits)), reported_(check_for(service_, "status")),
         probed_(check_for(service_, "service")), pause_(api_.loop()) {
+    if (entry.has_default_node) default_node_ = service_.node;
     reported_.status = entry.status;
     probed_.probe = std::move(entry.probe);
     if (auto valid = validate_entry(service_, probed_); !valid) invalid_ = valid.error();
@@ -128,12 +130,18 @@ class Registration::Writer {
   std::vector<RequestOp> deletions(const KeyValue& fence, const KeyValue& instance) const;
   void send(const TxnRequest& request, Function<void(const TxnResponse&)> on_success, Task on_not_done = nullptr);
   void on_error(const Error& error);
+  // True if `error` denies a node that the program has not named, and no write can have reached that node.
+  bool may_change_node(const Error& error) const {
+    return !default_node_.empty() && last_used_ == 0 && error_kind(error) == ErrorKind::PermissionDenied;
+  }
+  void set_node(const std::string& node) { service_.node = reported_.node = probed_.node = node; }
   void answer(uint64_t waiter, Duration delay, Result<> result);
   void answer_up_to(uint64_t version, const Result<>& result);
 
   Session& session_;
   Api& api_;
-  const registry::Service service_;
+  registry::Service service_;
+  std::string default_node_;  // empty: the program has named its node
   const std::string token_;   // the end of the value of the fence
   registry::Check reported_;  // the program sets its status
   registry::Check probed_;    // a member sets its status
@@ -249,7 +257,9 @@ void Registration::Writer::write(const KeyValue& fence, const KeyValue& instance
   const LeaseId used_before = std::exchange(last_used_, lease_);
   send(
       request,
-      [this, version = wanted_, created = instance.create_revision](const TxnResponse& written) {
+      [this, used_before, version = wanted_, created = instance.create_revision](const TxnResponse& written) {
+        if (used_before == 0 && !default_node_.empty() && service_.node != default_node_)
+          api_.troubles().on_refusal_avoided();
         hold_instance(created != 0 ? created : written.header.revision);
         finish(version, {});
       },
@@ -290,6 +300,12 @@ void Registration::Writer::send(const TxnRequest& request, Function<void(const T
     if (lease != lease_) return;
     if (response && response->succeeded) return next(*response);
     if (not_done && (response || certainly_not_done(response.error()))) not_done();
+    // The rights on one service cover only its private nodes.
+    if (!response && may_change_node(response.error()) && service_.node == default_node_) {
+      set_node(service_.name + registry::kPrivateNodeMark + default_node_);
+      busy_ = false;
+      return proceed();
+    }
     pause_.start(api_.pause(backoff_), [this] {
       busy_ = false;
       proceed();
@@ -304,6 +320,9 @@ void Registration::Writer::on_error(const Error& error) {
     keep_fence_ = true;
   } else if (error.code == Code::NotFound) {
     session_.check(lease_);
+  } else if (may_change_node(error)) {
+    set_node(default_node_);  // both nodes were denied, and later rights may cover either
+    answer_up_to(wanted_, error);
   } else if (error.message.contains("permission denied") && !service_.has_private_node()) {
     const std::string advice = fmt::format("with the rights on one service, the node must begin with {}{}",
                                            service_.name, registry::kPrivateNodeMark);

@@ -18,6 +18,7 @@ struct RegistrationEntry {
   registry::Probe probe;                                // the kind Manual: no probe
   registry::Status status = registry::Status::Passing;  // of the check that the program sets
   uint64_t token = 0;                                   // differs for all registrations of a session
+  bool has_default_node = false;  // a denial may then move the instance to the private node SERVICE@NODE
 };
 
 // Each transaction compares and changes a fence key, so that a late copy of a request has no effect.

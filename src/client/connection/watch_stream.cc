@@ -3,6 +3,8 @@
 #include <utility>
 #include <vector>
 
+#include "client/connection/denial.h"
+
 namespace witan::client {
 namespace {
 
@@ -148,7 +150,7 @@ void WatchStream::on_message(std::string_view bytes) {
 // the two cases apart, and the Api replaces a token that has ended. The other watches continue meanwhile.
 void WatchStream::on_canceled(WatchId id, Error reason) {
   Login* const login = api_.login();
-  if (login == nullptr) return refuse(id, reason);
+  if (login == nullptr) return explain_and_refuse(id, reason);
   if (Login::is_refusal(reason)) return replace_token(reason);
   Entry& entry = watchers_.at(id);
   const bool was_accepted = std::exchange(entry.accepted, false);
@@ -169,7 +171,7 @@ void WatchStream::on_token_checked(WatchId id, const Error& reason, const Result
   const bool undecided = !check && (!is_final(check.error()) || is_rate_limit(check.error()));
   if (token_ended || undecided) return reopen();
   Entry& entry = watchers_.at(id);
-  if (entry.denied) return refuse(id, reason);
+  if (entry.denied) return explain_and_refuse(id, reason);
   // The member may have lacked a new right, and has caught up for the transaction.
   entry.denied = true;
   create(id);
@@ -184,6 +186,15 @@ void WatchStream::on_progress(Revision revision) {
     const auto found = watchers_.find(id);
     if (found != watchers_.end()) found->second.watcher->on_progress(revision);
   }
+}
+
+void WatchStream::explain_and_refuse(WatchId id, const Error& error) {
+  if (!Login::is_denial(error)) return refuse(id, error);
+  Entry& entry = watchers_.at(id);
+  entry.accepted = false;  // the progress of the stream no longer covers this watcher
+  const std::string request = encode(WatchRequest{entry.watcher->request()});
+  explain_denial(api_.channel(), {"/etcdserverpb.Watch/Watch", request, error}, kTokenTimeout,
+                 guard_.wrap([this, id](const Error& explained) { refuse(id, explained); }));
 }
 
 void WatchStream::refuse(WatchId id, const Error& error) {

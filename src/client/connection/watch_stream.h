@@ -76,6 +76,8 @@ class WatchStream {
   // Repeats or ends a cancelled watch. `check` is the result of a request that needs only a valid token.
   void on_token_checked(WatchId id, const Error& reason, const Result<TxnResponse>& check);
   void refuse(WatchId id, const Error& error);
+  // Calls refuse() when the server has named the right that a denied watcher lacks.
+  void explain_and_refuse(WatchId id, const Error& error);
   void refuse_all(const Error& error);
 
   Api& api_;

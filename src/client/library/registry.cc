@@ -351,7 +351,8 @@ Registration register_with_weight(const Session& session, const std::string& ser
   client::RegistrationEntry entry{.service = library::record_of(service, instance),
                                   .probe = library::record_of(probe, instance.endpoint()),
                                   .status = library::status_of(instance.health),
-                                  .token = os::random_seed()};
+                                  .token = os::random_seed(),
+                                  .has_default_node = instance.node.empty()};
   entry.service.weight = weight;
   return library::RegistryAccess::registration(session, entry);
 }

@@ -14,6 +14,7 @@ namespace witan::auth {
 namespace {
 
 constexpr std::string_view kUserScheme = "user:";
+constexpr std::string_view kCertifiedScheme = "user:1#";
 constexpr std::string_view kTokenScheme = "token:";
 constexpr std::string_view kSuperSubject = "super:";
 constexpr std::string_view kHashedSecret = "hashed-secret:";
@@ -26,6 +27,14 @@ uint32_t credentials_of(std::string_view subject) {
   uint32_t credentials = 0;
   std::from_chars(subject.data() + kUserScheme.size(), subject.data() + subject.size(), credentials);
   return credentials;
+}
+
+// True if the credentials behind the subject are still those of its user.
+bool is_current(std::string_view subject, const User& user) {
+  if (subject.starts_with(kCertifiedScheme))
+    return !user.credential_id.empty() && subject == certified_subject(user.name, user.credential_id);
+  const uint32_t credentials = credentials_of(subject);
+  return credentials == 0 || credentials == user.credentials;
 }
 
 void add_read_all(std::vector<Rule>& rules, Resource resource) {
@@ -91,6 +100,11 @@ std::string user_subject(std::string_view name, uint32_t credentials) {
   return subject;
 }
 
+// A colon would end the id, and so change the name. The empty id is never valid.
+std::string certified_subject(std::string_view name, std::string_view credential_id) {
+  return fmt::format("{}{}:{}", kCertifiedScheme, credential_id.contains(':') ? "" : credential_id, name);
+}
+
 std::string token_subject(std::string_view accessor) { return std::string(kTokenScheme).append(accessor); }
 
 std::string_view user_of(std::string_view subject) {
@@ -150,16 +164,37 @@ Judge::Cached Judge::look_up(std::string_view subject) const {
   if (subject == kMemberSubject || subject == kSuperSubject) return {{root_}};
   if (subject.starts_with(kUserScheme)) {
     const User* const user = tables_->user(user_of(subject));
-    const uint32_t credentials = credentials_of(subject);
-    if (user != nullptr && (credentials == 0 || credentials == user->credentials)) {
-      return {{rights_of(user->roles, {}), true, user->created}};
-    }
+    if (user != nullptr && is_current(subject, *user)) return {standing_of(*user)};
     // A certificate or SASL has proven a name that is no user.
-    if (credentials == 0) return {{anonymous().standing.rights, false, kAnonymousOwner}};
+    if (credentials_of(subject) == 0) return {{anonymous().standing.rights, false, kAnonymousOwner}};
   } else if (const Token* const token = tables_->token(accessor_of(subject))) {
     return {{rights_of(token->roles, token->links), true, token->created}, token->expires_at_ms};
   }
   return {{none_, false, kAnonymousOwner}};
+}
+
+Standing Judge::standing_of(const User& user) const {
+  const auto has = [&](std::string_view role) {
+    return std::ranges::count(user.roles, role) > 0 && is_maintenance_role(*tables_, role);
+  };
+  // The rights of a user are cached without an end, so a token that expires lends nothing.
+  const Token* const token = user.token.empty() ? nullptr : tables_->token(user.token);
+  const bool lends_links = token != nullptr && token->expires_at_ms == 0;
+  return {.rights = rights_of(user.roles, lends_links ? token->links : Links()),
+          .owner = user.created,
+          .has_backup_role = has(kBackupRole),
+          .has_compact_role = has(kCompactRole)};
+}
+
+bool Judge::is_revoked(std::string_view subject) const {
+  // A name from another certificate, or from the SASL users of a member, needs no user.
+  if (!enabled() || !subject.starts_with(kUserScheme) || credentials_of(subject) == 0) return false;
+  const User* const user = tables_->user(user_of(subject));
+  if (user == nullptr) return true;
+  if (is_current(subject, *user)) return false;
+  const bool was_created_again = credentials_of(subject) < user->created;
+  const bool has_granted_password = !user->sasl_secret.empty();
+  return subject.starts_with(kCertifiedScheme) || was_created_again || has_granted_password;
 }
 
 // A caller without credentials has the rights of Consul's anonymous token and of the role "anonymous" together.

@@ -4,6 +4,7 @@
 // A *subject* names a caller whose credentials an API has verified. It is one of the principals of a command:
 //   ""                  a caller without credentials
 //   "user:7:alice"      a user who knew the password of revision 7; 0: proven by a certificate or by SASL
+//   "user:1#ab:alice"   a user whose certificate carries the credential id "ab". No password has the revision 1
 //   "token:<accessor>"  a token of Consul
 //   "member:"           the member itself, which has all rights, like ZooKeeper's "super:"
 #pragma once
@@ -24,8 +25,12 @@
 namespace witan::auth {
 
 inline constexpr std::string_view kMemberSubject = "member:";
+// A certificate of `witan grant` has an alternative name of this prefix and User::credential_id.
+inline constexpr std::string_view kCredentialUri = "urn:witan:credential:";
 // `credentials` is the revision of the password, so that a new password invalidates earlier logins.
 std::string user_subject(std::string_view name, uint32_t credentials);
+// `credential_id` is the text of a certificate, and may be any text.
+std::string certified_subject(std::string_view name, std::string_view credential_id);
 std::string token_subject(std::string_view accessor);
 // Empty if the subject is of another kind.
 std::string_view user_of(std::string_view subject);
@@ -49,6 +54,11 @@ struct Standing {
   RightsPtr rights;
   bool known = true;   // false: the user or token does not exist, has expired, or has a new password
   uint32_t owner = 0;  // identifies the user or token by the revision of its creation; 0: no limits apply
+  bool has_backup_role = false;
+  bool has_compact_role = false;
+
+  bool may_back_up() const { return has_backup_role || rights->is_root(); }
+  bool may_compact() const { return has_compact_role || rights->is_root(); }
 };
 
 // Compiles rights at their first use. Not thread-safe, also through const references.
@@ -68,6 +78,9 @@ class Judge {
   Standing standing(std::string_view subject, WallTime now) const;
   // The rights that the subject has while access control is on.
   Standing standing_if_enabled(std::string_view subject, WallTime now) const;
+  // True if access control is on, and the subject's user was deleted, its grant was renewed, or its certificate has
+  // ended. False after an ordinary change of the password, with which a client may continue its session.
+  bool is_revoked(std::string_view subject) const;
   // Null if no token has this secret. The token may have expired.
   const Token* token_with_secret(std::string_view secret) const;
 
@@ -80,6 +93,7 @@ class Judge {
   // Resolves a subject that is not in `by_subject_`.
   Cached look_up(std::string_view subject) const;
   Cached anonymous() const;
+  Standing standing_of(const User& user) const;
   // Compiles the grants and rules of `roles` and `links`, unless `by_sources_` has the result.
   RightsPtr rights_of(std::span<const std::string> roles, const Links& links) const;
 

@@ -40,6 +40,43 @@ TEST(Judge, EverybodyIsRootWhileAccessControlIsOff) {
   EXPECT_FALSE(Judge().standing_if_enabled("", kNow).rights->is_root());
 }
 
+TEST(Judge, CertificateCountsOnlyWithThePresentCredentialId) {
+  Tables tables = sample();
+  EXPECT_FALSE(judge_of(tables).standing(certified_subject("bob", ""), kNow).known);
+  tables.users[1].credential_id = "ab";
+  EXPECT_TRUE(reads(judge_of(tables).standing(certified_subject("bob", "ab"), kNow), "k"));
+  for (const char* const id : {"", "a", "abc", "ab:bob"}) {
+    EXPECT_EQ(user_of(certified_subject("bob", id)), "bob");
+    EXPECT_FALSE(reads(judge_of(tables).standing(certified_subject("bob", id), kNow), "public")) << id;
+    EXPECT_TRUE(judge_of(tables).is_revoked(certified_subject("bob", id))) << id;
+  }
+  tables.users[1].set_password("new", 10);
+  EXPECT_FALSE(judge_of(tables).standing(certified_subject("bob", "ab"), kNow).known);
+  EXPECT_TRUE(judge_of(tables).standing(user_subject("bob", 0), kNow).known);
+}
+
+TEST(Judge, OrdinaryChangeOfAPasswordIsNoRevocation) {
+  Tables tables = sample();
+  EXPECT_FALSE(judge_of(tables).is_revoked(user_subject("a:b", 2)));
+  EXPECT_FALSE(judge_of(tables).is_revoked(user_subject("stranger", 0)));
+  EXPECT_TRUE(judge_of(tables).is_revoked(user_subject("deleted", 2)));
+  EXPECT_TRUE(judge_of(tables).is_revoked(user_subject("sue", 5)));  // an earlier user of this name
+  tables.users[0].sasl_secret = "renewed";
+  EXPECT_TRUE(judge_of(tables).is_revoked(user_subject("a:b", 2)));
+  EXPECT_FALSE(judge_of(tables).is_revoked(user_subject("a:b", 5)));
+  tables.settings.enabled = false;
+  EXPECT_FALSE(judge_of(tables).is_revoked(user_subject("deleted", 2)));
+}
+
+TEST(Judge, OwnRoleWithTheNameOfTheBackupRoleGivesNoBackup) {
+  Tables tables = sample();
+  tables.users[1].roles = {std::string(kBackupRole)};
+  EXPECT_TRUE(judge_of(tables).standing("user:3:bob", kNow).may_back_up());
+  EXPECT_FALSE(judge_of(tables).standing("user:3:bob", kNow).may_compact());
+  tables.roles.push_back({.name = std::string(kBackupRole)});
+  EXPECT_FALSE(judge_of(tables).standing("user:3:bob", kNow).may_back_up());
+}
+
 TEST(Judge, AUserHasTheRightsOfItsRolesOnly) {
   const Judge judge = judge_of(sample());
   const Standing user = judge.standing(user_subject("a:b", 5), kNow);

@@ -57,6 +57,9 @@ struct TablesFormat : MessageFormat {
     v.field(3, m.roles);
     v.field(4, m.created);
     v.field(5, m.credentials);
+    v.field(6, m.sasl_secret);
+    v.field(7, m.credential_id);
+    v.field(8, m.token);
   }
   static void fields(auto& v, Is<Role> auto& m) {
     v.field(1, m.name);
@@ -149,6 +152,13 @@ void change_rows(std::vector<Row>& rows, std::string Row::* key, std::vector<std
 
 }  // namespace
 
+void User::set_password(std::string hash, uint32_t revision) {
+  password = std::move(hash);
+  credentials = revision;
+  sasl_secret.clear();
+  credential_id.clear();
+}
+
 const User* Tables::user(std::string_view name) const { return find_row(users, &User::name, name); }
 const Role* Tables::role(std::string_view name) const { return find_row(roles, &Role::name, name); }
 const Policy* Tables::policy(std::string_view id) const { return find_row(policies, &Policy::id, id); }
@@ -165,6 +175,16 @@ bool uses_logins(const Tables& tables) {
 
 bool uses_logins(const Change& change) {
   return uses_logins(change.put) || !change.removed_methods.empty() || !change.removed_bindings.empty();
+}
+
+bool uses_grants(const Tables& tables) {
+  return std::ranges::any_of(tables.users, [](const User& user) {
+    return !user.sasl_secret.empty() || !user.credential_id.empty() || !user.token.empty();
+  });
+}
+
+bool is_maintenance_role(const Tables& tables, std::string_view role) {
+  return (role == kBackupRole || role == kCompactRole) && tables.role(role) == nullptr;
 }
 
 Tables apply_change(const Tables& tables, Change change) {

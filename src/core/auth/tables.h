@@ -18,6 +18,9 @@ namespace witan::auth {
 inline constexpr std::string_view kRoot = "root";
 // The role of callers without credentials.
 inline constexpr std::string_view kAnonymousRole = "anonymous";
+// Roles with one right of root each. They have no record, and an operator's own role of such a name replaces them.
+inline constexpr std::string_view kBackupRole = "witan:backup";
+inline constexpr std::string_view kCompactRole = "witan:compact";
 // Consul's reserved ids. The two policies have no record, and the token has one only after a change.
 inline constexpr std::string_view kManagementPolicy = "00000000-0000-0000-0000-000000000001";
 inline constexpr std::string_view kReadOnlyPolicy = "00000000-0000-0000-0000-000000000002";
@@ -99,6 +102,14 @@ struct User {
   std::vector<std::string> roles;
   uint32_t created = 0;
   uint32_t credentials = 0;  // the revision of the password; earlier logins are invalid
+
+  // `witan grant` sets these three fields (core C6a).
+  std::string sasl_secret{};    // see sasl_secret_of(); as good as the password for DIGEST-MD5
+  std::string credential_id{};  // random; the certificates that carry this id are valid
+  std::string token{};          // the accessor of a token, whose Links also apply to the user
+
+  // Ends the logins, the SASL secret and the certificates of the former password.
+  void set_password(std::string hash, uint32_t revision);
 };
 
 struct Role {
@@ -201,6 +212,10 @@ struct Change {
 // True if a field is set that needs store::kFeatureOfLogins.
 bool uses_logins(const Tables& tables);
 bool uses_logins(const Change& change);
+// True if a field is set that needs store::kFeatureOfGrants.
+bool uses_grants(const Tables& tables);
+// True for kBackupRole and kCompactRole, unless a record has the name.
+bool is_maintenance_role(const Tables& tables, std::string_view role);
 
 // Requires that the revisions are equal.
 Tables apply_change(const Tables& tables, Change change);

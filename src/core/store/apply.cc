@@ -238,6 +238,7 @@ class Applier {
     if (permit_.rights() != nullptr && state_.leases.find(attach.id)->owner != 0 && !attach.proven) {
       return {.reason = Reason::SessionExpired};
     }
+    if (has_revoked_holder(state_, attach.id)) return {.reason = Reason::PermissionDenied};
     const uint64_t generation = state_.leases.reattach(attach.id, attach.ttl_ms);
     state_.leases.set_holder(attach.id, holder_of(state_.leases.find(attach.id)->holder.subject()));
     reply.result =

@@ -112,6 +112,10 @@ bool Permit::allows(const Header& header, const Body& body) const {
           return true;
         } else if constexpr (std::is_same_v<T, Revert>) {
           return std::ranges::all_of(what.keys, [this](const RevertedKey& item) { return allows(item); });
+        } else if constexpr (std::is_same_v<T, Compact>) {
+          return state_.level() >= kFeatureOfGrants && standing_.may_compact();
+        } else if constexpr (std::is_same_v<T, BackupNote>) {
+          return state_.level() >= kFeatureOfGrants && standing_.may_back_up();
         } else if constexpr (std::is_same_v<T, AlarmChange>) {
           return overlook(auth::kMissingRoot, one_key("Alarm"));
         } else {
@@ -208,6 +212,15 @@ bool Permit::allows_keys_of(Verb verb, LeaseId lease) const {
 bool Permit::may_use(LeaseId lease) const {
   const LeaseRow* const row = rights() == nullptr || lease == LeaseId(0) ? nullptr : state_.leases.find(lease);
   return row == nullptr || row->owner == standing_.owner || allows_keys_of(Verb::Write, lease);
+}
+
+bool has_revoked_holder(const State& state, LeaseId session) {
+  const auth::Judge& judge = state.access.judge();
+  const LeaseRow* const row =
+      state.level() >= kFeatureOfGrants && judge.enabled() ? state.leases.find(session) : nullptr;
+  // A subject of the greatest length may have been cut, and would then look like a deleted user.
+  return row != nullptr && row->holder.subject().size() < LeaseHolder::kMaxSubject &&
+         judge.is_revoked(row->holder.subject());
 }
 
 // ---- Trials

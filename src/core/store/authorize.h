@@ -67,6 +67,9 @@ class Permit {
   auth::MissingRights* missing_ = nullptr;  // not null in a trial
 };
 
+// True if the last login of a ZooKeeper session was revoked. Such a session is neither renewed nor attached (core L6b).
+bool has_revoked_holder(const State& state, LeaseId session);
+
 // Whether `rights` allow a write to the key of a znode.
 bool may_write_znode(const State& state, const auth::Rights& rights, std::string_view path);
 // Whether a caller without that right may create the znode as an empty parent of keys that the caller may write.

@@ -40,7 +40,10 @@ inline constexpr uint32_t kFeatureOfTenants = 11;
 inline constexpr uint32_t kFeatureOfParentUndo = 11;
 // The explicit denials of a token with `acl = "write"` bind that token (core C6).
 inline constexpr uint32_t kFeatureOfDenials = 11;
-inline constexpr uint32_t kFeatureLevel = 11;  // the highest level that this program supports
+// The further credentials of `witan grant`, the roles for backups and compaction, and the end of the renewals of a
+// revoked user's ZooKeeper sessions (core C6a, L6b).
+inline constexpr uint32_t kFeatureOfGrants = 12;
+inline constexpr uint32_t kFeatureLevel = 12;  // the highest level that this program supports
 
 // A mark is the entry that states a level: the command Nothing with that level in its header. So a program without
 // marks accepts the mark of a level that it supports, and stops at a higher one. The first mark of a log states the

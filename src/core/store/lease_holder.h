@@ -1,4 +1,4 @@
-// LeaseHolder: the client of a lease or session, for operators. No right depends on the holder.
+// LeaseHolder: the client of a lease or session, for operators and for has_revoked_holder().
 #pragma once
 
 #include <cstddef>

@@ -92,6 +92,29 @@ TEST(LeaseHolder, IsSharedByLeasesAndFreedWithTheLast) {
   EXPECT_EQ(test.store.usage().memory_bytes, before);
 }
 
+TEST(LeaseHolder, RevokedLoginStopsItsSessionFromTheLevelOfGrantsOn) {
+  for (const uint32_t level : {kFeatureOfGrants - 1, kFeatureOfGrants}) {
+    Holders test(level);
+    test.enable_access();
+    const LeaseId session = test.open({}, SessionOpen{.member_number = 1});
+    test.send({.session = session, .attach_generation = 1, .principals = {"user:2:deleted"}}, ZnodeTxn{});
+    const bool stops = level == kFeatureOfGrants;
+    EXPECT_EQ(test.store.is_revoked_session(session), stops);
+    EXPECT_EQ(test.send({}, SessionAttach{.id = session, .proven = true}).failure.reason,
+              stops ? Reason::PermissionDenied : Reason::None);
+    EXPECT_TRUE(test.store.lease(session).has_value());
+  }
+}
+
+TEST(LeaseHolder, CutNameIsNotTakenForADeletedUser) {
+  Holders test(kFeatureOfGrants);
+  test.enable_access();
+  const LeaseId session = test.open({}, SessionOpen{.member_number = 1});
+  const std::string subject = auth::user_subject(std::string(200, 'n'), 2);
+  test.send({.session = session, .attach_generation = 1, .principals = {subject}}, ZnodeTxn{});
+  EXPECT_FALSE(test.store.is_revoked_session(session));
+}
+
 TEST(LeaseHolder, CutsLongTexts) {
   const LeaseHolder holder({.subject = std::string(1000, 's'), .address = std::string(1000, 'a')});
   EXPECT_EQ(holder.subject(), std::string(LeaseHolder::kMaxSubject, 's'));

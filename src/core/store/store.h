@@ -185,6 +185,7 @@ class Store {
   // ---- Leases -----------------------------------------------------------------------------------
   // lease(), leases() and lease_keys() omit ending leases.
   std::optional<LeaseInfo> lease(LeaseId id) const;
+  bool is_revoked_session(LeaseId id) const { return has_revoked_holder(*state_, id); }
   // Up to `limit` leases with an id above `after` (nullopt: from the lowest id), in id order.
   std::vector<LeaseInfo> leases(std::optional<LeaseId> after, size_t limit) const;
   std::vector<Blob> lease_keys(LeaseId id) const;  // sorted; empty if the lease does not exist

@@ -50,6 +50,7 @@ Result<CertifiedKey> make_certificate(const CertificateRequest& request, const C
   if (request.kind == CertificateRequest::Kind::Authority) subject.use = x509::Use::SignsLeaves;
   if (request.kind == CertificateRequest::Kind::Member) subject.use = x509::Use::ServerAndClient;
   TRY(add_hosts(subject, request.hosts));
+  if (!request.uri.empty()) subject.other_names.emplace_back(GEN_URI, request.uri);
   subject.permitted_domains = request.permitted_domains;
   const auto certificate = TRY(x509::sign(subject, signer.certificate.get(), (signer.key ? signer.key : key).get()));
   return CertifiedKey{x509::to_pem(PEM_write_bio_X509, certificate.get()),

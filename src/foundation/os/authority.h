@@ -25,6 +25,7 @@ struct CertificateRequest {
   WallTime begin{};
   WallTime end{};
   std::vector<std::string> permitted_domains{};  // as in x509::Subject
+  std::string uri{};                             // a further alternative name; empty: none
 };
 
 struct CertifiedKey {

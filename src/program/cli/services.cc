@@ -31,10 +31,10 @@ struct RegistryCopy {
   std::vector<std::string> checkers;  // the members that run probes
 };
 
-// The prefixes that the right to discover one service covers.
+// The prefixes that the right to discover one service covers. The empty name stands for all services.
 std::vector<std::string> prefixes_of_service(std::string_view name) {
-  return {registry::service_prefix(name), std::string(registry::kNodes), std::string(registry::kCheckers),
-          std::string(registry::kChecks)};
+  return {name.empty() ? std::string(registry::kServices) : registry::service_prefix(name),
+          std::string(registry::kNodes), std::string(registry::kCheckers), std::string(registry::kChecks)};
 }
 
 // Reads the prefixes `own` of the registry last, so that no instance is newer than the checks.
@@ -116,7 +116,8 @@ int list_services(const Client& client, const ClientCommand& command, const Argu
   Result<RegistryCopy> copy = read_registry(client, {std::string(registry::kRoot)});
   // A caller without credentials is denied with Invalid.
   const bool is_denied = !copy && (copy.error().code == Code::Refused || copy.error().code == Code::Invalid);
-  if (is_denied && !name.empty()) copy = read_registry(client, prefixes_of_service(name));
+  if (is_denied && !(name.empty() && arguments.has("--problems")))
+    copy = read_registry(client, prefixes_of_service(name));
   if (!copy) return fail_reading(command, "read the registry", copy.error());
   const registry::Catalog& catalog = copy->catalog;
   if (arguments.has("--problems")) return print_unreadable(catalog, command.json);

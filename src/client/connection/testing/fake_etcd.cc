@@ -107,6 +107,7 @@ class FakeEtcd::Connection final : public env::ConnectionHandler, private wire::
   void on_call(const wire::GrpcCall& call) override {
     methods_[call.stream.value] = std::string(call.path.substr(call.path.rfind('/') + 1));
     tokens_[call.stream.value] = std::string(wire::find_metadata(call.metadata, "token").value_or(""));
+    if (wire::find_metadata(call.metadata, "hasleader") == "true") demanding_leader_.insert(call.stream.value);
     etcd_.last_deadline_ = call.deadline;
   }
   void on_message(wire::StreamId stream, std::string_view message) override {
@@ -141,7 +142,8 @@ class FakeEtcd::Connection final : public env::ConnectionHandler, private wire::
 
   void answer(wire::StreamId stream, const std::string& method) {
     if (cut_) return;
-    const std::optional<Fault> fault = count(method);
+    std::optional<Fault> fault = count(method);
+    if (fault == Fault::CutOff) fault = demanding_leader_.contains(stream.value) ? Fault::NoLeader : Fault::Silence;
     const std::string& request = requests_[stream.value];
     if (fault == Fault::Silence) return;
     if (fault == Fault::Slow) {
@@ -273,6 +275,7 @@ class FakeEtcd::Connection final : public env::ConnectionHandler, private wire::
   std::unique_ptr<env::Connection> connection_;
   wire::GrpcServerConnection grpc_;
   std::map<int32_t, std::string> methods_;   // by stream
+  std::set<int32_t> demanding_leader_;       // streams
   std::map<int32_t, std::string> tokens_;    // by stream
   std::map<int32_t, std::string> requests_;  // by stream
   std::map<WatcherId, Watcher> watchers_;
@@ -387,6 +390,7 @@ void FakeEtcd::commit() {
 FakeEtcd::Reply FakeEtcd::execute(std::string_view method, std::string_view request) {
   Reply reply;
   if (denied_.contains(method)) return {wire::GrpcStatus::PermissionDenied, "etcdserver: permission denied"};
+  if (method == "Explain") return {wire::GrpcStatus::Unimplemented, "unknown service witan.Access"};
   if (method == "Authenticate") return authenticate(parse<AuthenticateRequest>(request));
   if (method == "Range") {
     const auto read = parse<RangeRequest>(request);

@@ -62,8 +62,8 @@ class Asker {
     const store::Permit permit = store.permit({&subject, 1}, now_);
     reader(store::Past(store, &permit, lead));
   }
-  bool is_root(const store::Store& store) const {
-    return test(store, [](const store::Permit& permit) { return permit.rights()->is_root(); });
+  bool may_back_up(const store::Store& store) const {
+    return test(store, [](const store::Permit& permit) { return permit.standing().may_back_up(); });
   }
 
  private:

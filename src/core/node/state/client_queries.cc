@@ -154,7 +154,8 @@ void ClientQueries::read_past(ClientId client, const Asker& asker, PastReader re
 
 void ClientQueries::read_log(ClientId client, const Asker& asker, LogRange range, Reply<Answer<LogPage>> done) {
   when_reserved(client, asker, LogReader::kPageBytes, std::move(done), [this, client, asker, range](auto reply) {
-    if (!asker.is_root(state_.store())) return answer(client, std::move(reply), std::unexpected(permission_denied()));
+    if (!asker.may_back_up(state_.store()))
+      return answer(client, std::move(reply), std::unexpected(permission_denied()));
     state_.log_reader().read(state_.store(), range, answering(client, std::move(reply)));
   });
 }
@@ -170,13 +171,17 @@ void ClientQueries::sync(ClientId client, Reply<Answer<store::Revision>> done) {
 
 void ClientQueries::renew_sessions(ClientId client, std::vector<store::LeaseId> ids,
                                    Reply<Answer<std::vector<store::LeaseId>>> done) {
+  // A revoked session is reported as ended, so that its connection closes and no ping is answered (core L6b).
+  const auto is_revoked = [this](store::LeaseId id) { return state_.store().is_revoked_session(id); };
+  std::vector<store::LeaseId> revoked;
+  std::ranges::copy_if(ids, std::back_inserter(revoked), is_revoked);
+  if (!revoked.empty()) std::erase_if(ids, is_revoked);
   std::vector<LeaseName> names;
   names.reserve(ids.size());
   for (const store::LeaseId lease : ids) names.push_back({lease, store::LeaseKind::ZooKeeper});
-  state_.leases().renew(std::move(names), [this, client, ids = std::move(ids),
+  state_.leases().renew(std::move(names), [this, client, ids = std::move(ids), ended = std::move(revoked),
                                            done = std::move(done)](Answer<std::vector<int64_t>> ttls) mutable {
     if (!ttls) return answer(client, std::move(done), std::unexpected(std::move(ttls.error())));
-    std::vector<store::LeaseId> ended;
     for (size_t i = 0; i < ids.size(); ++i) {
       if ((*ttls)[i] == 0) ended.push_back(ids[i]);
     }
@@ -364,7 +369,7 @@ void ClientQueries::hash_kv(ClientId client, store::Revision revision, Reply<std
 }
 
 void ClientQueries::open_snapshot(ClientId client, const Asker& asker, Reply<Answer<OpenedSnapshot>> done) {
-  if (!asker.is_root(state_.store())) return answer(client, std::move(done), std::unexpected(permission_denied()));
+  if (!asker.may_back_up(state_.store())) return answer(client, std::move(done), std::unexpected(permission_denied()));
   state_.client_snapshots().open(state_.store(), client, std::move(done));
 }
 

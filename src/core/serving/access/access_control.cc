@@ -1,5 +1,6 @@
 #include "core/serving/access/access_control.h"
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -14,7 +15,20 @@ namespace {
 
 constexpr size_t kSecretBytes = 32;
 
+bool is_credential_uri(const std::string& name) { return name.starts_with(auth::kCredentialUri); }
+
 }  // namespace
+
+std::string subject_of_certificate(const env::PeerInfo& peer) {
+  if (peer.common_name.empty()) return {};
+  const auto uri = std::ranges::find_if(peer.identities, is_credential_uri);
+  if (uri == peer.identities.end()) return auth::user_subject(peer.common_name, 0);
+  return auth::certified_subject(peer.common_name, std::string_view(*uri).substr(auth::kCredentialUri.size()));
+}
+
+bool has_issued_certificate(const env::PeerInfo& peer) {
+  return std::ranges::any_of(peer.identities, is_credential_uri);
+}
 
 AccessControl::AccessControl(env::Loop& loop, node::StateClient& client, const AccessOptions& options)
     : loop_(loop), client_(client), options_(options), rng_(options.seed), passwords_(loop, options_),

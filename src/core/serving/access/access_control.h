@@ -19,9 +19,9 @@
 namespace witan::api {
 
 // The subject of a client with a verified certificate, on a port whose certificates name users; otherwise empty.
-inline std::string subject_of_certificate(const env::PeerInfo& peer) {
-  return peer.common_name.empty() ? std::string() : auth::user_subject(peer.common_name, 0);
-}
+std::string subject_of_certificate(const env::PeerInfo& peer);
+// True for a certificate of `witan grant`. Such a certificate may have been revoked, so only its subject has rights.
+bool has_issued_certificate(const env::PeerInfo& peer);
 
 // True for a user or token, and for a caller without credentials whose role has a right on keys.
 bool is_user(const auth::Standing& caller);

@@ -55,10 +55,7 @@ void AccessSetup::plan(const auth::Tables& tables, auth::Change& change) {
     auth::User root = before != nullptr ? *before : auth::User{.name = std::string(auth::kRoot), .created = revision};
     if (std::ranges::count(root.roles, auth::kRoot) == 0) root.roles.emplace_back(auth::kRoot);
     std::ranges::sort(root.roles);
-    if (wishes_.root_password) {
-      root.password = root_hash_;
-      root.credentials = revision;
-    }
+    if (wishes_.root_password) root.set_password(root_hash_, revision);
     change.put.users.push_back(std::move(root));
   } else if (!wishes_.management_secret.empty() && settings.bootstrapped_at == 0 &&
              access_.judge().token_with_secret(wishes_.management_secret) == nullptr) {

@@ -68,6 +68,23 @@ Result<> AuthCalls::add_user(const std::string& name, const std::string& passwor
   return change_auth(client_, "UserAdd", request);
 }
 
+Result<bool> AuthCalls::can_issue() const {
+  const Result<std::string> answer = issue({});
+  if (answer) return true;
+  const client::ErrorKind kind = client::error_kind(answer.error());
+  if (kind == client::ErrorKind::UnknownService || kind == client::ErrorKind::UnknownAccessMethod) return false;
+  return answer.error();
+}
+
+Result<std::string> AuthCalls::issue(const IssuedUser& user) const {
+  witanpb::IssueRequest request;
+  request.set_user(user.name);
+  request.set_password(user.password);
+  request.set_token(user.token);
+  for (const std::string& role : user.roles) request.add_roles(role);
+  return TRY(ask_auth<witanpb::IssueResponse>(client_, "/witan.Access/Issue", request)).credential_id();
+}
+
 Result<> AuthCalls::delete_user(const std::string& user) const {
   pb::AuthUserDeleteRequest request;
   request.set_name(user);

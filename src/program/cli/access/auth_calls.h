@@ -30,6 +30,13 @@ struct AccessVerdict {
   std::string explanation;
 };
 
+struct IssuedUser {
+  std::string name;
+  std::vector<std::string> roles;  // are added to those that the user has
+  std::string password{};          // random; empty: the user exists, and keeps its credentials
+  std::string token{};             // with a password: the accessor of the user's token, if any
+};
+
 // Errors are those of client::Api, with the text of the server. A call is repeated only if no member has executed it.
 class AuthCalls {
  public:
@@ -44,6 +51,10 @@ class AuthCalls {
   Result<std::string> log_in(const std::string& user, const std::string& password) const;
   // An empty password makes a user who needs a certificate.
   Result<> add_user(const std::string& name, const std::string& password) const;
+  // False on etcd, and below store::kFeatureOfGrants.
+  Result<bool> can_issue() const;
+  // Creates or changes the user, and returns the credential id for its certificates.
+  Result<std::string> issue(const IssuedUser& user) const;
   Result<> delete_user(const std::string& user) const;
   Result<> change_password(const std::string& user, const std::string& password) const;
   Result<> grant_role(const std::string& user, const std::string& role) const;

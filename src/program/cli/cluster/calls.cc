@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "client/connection/denial.h"
 #include "client/library/access.h"
 #include "client/library/engine.h"
 #include "foundation/proto/etcd/archive.pb.h"
@@ -12,6 +13,8 @@ namespace {
 
 // Runs on the client's loop, while the caller waits. A slow disk so slows the stream down.
 struct Receiver {
+  static constexpr const char* kPath = "/etcdserverpb.Maintenance/Snapshot";
+
   Result<> write(std::string_view bytes) {
     const auto response = TRY(parse_response<etcdserverpb::SnapshotResponse>(bytes));
     download.bytes += response.blob().size();
@@ -25,8 +28,11 @@ struct Receiver {
       channel.close(stream);
       finish(written.error());
     };
-    stream = channel.open_download("/etcdserverpb.Maintenance/Snapshot", "", on_message, [this](const auto& result) {
-      result.ok() ? finish(download) : finish(client::error_of(result));
+    stream = channel.open_download(kPath, "", on_message, [this, &channel](const auto& result) {
+      if (result.ok()) return finish(download);
+      const Error error = client::error_of(result);
+      if (!client::Login::is_denial(error)) return finish(error);
+      client::explain_denial(channel, {kPath, "", error}, seconds(1), [this](const Error& told) { finish(told); });
     });
   }
 

@@ -1,16 +1,18 @@
 // `witan context`
 #include <algorithm>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
-#include <absl/strings/str_replace.h>
 #include <fmt/format.h>
 
 #include "client/library/client_config.h"
 #include "foundation/os/files/replace_file.h"
+#include "foundation/os/tls_client.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/access/password_input.h"
+#include "program/cli/setup/context_exports.h"
 #include "program/cli/setup/setup_report.h"
 #include "program/cli/status.h"
 
@@ -24,6 +26,10 @@ Result<os::CredentialText> context_of_flags(const os::Contexts& contexts, const 
     text = source.text;
     // The copy is in another folder than the files that it names.
     const os::CertificateFiles files = source.files();
+    // A damaged certificate must not replace a context that works. Files beside the context may come later.
+    const bool has_all_blocks =
+        files.authorities == source.path && (files.certificate.empty() || files.certificate == source.path);
+    if (has_all_blocks) TRY(os::TlsClient::load_for_grpc(files));
     for (const auto& [name, path] :
          {std::pair("cacert", files.authorities), {"cert", files.certificate}, {"key", files.key}}) {
       if (!text.get(name).empty()) text.fields[name] = path;
@@ -92,24 +98,6 @@ Result<SetupReport> list_contexts(const os::Contexts& contexts, const Arguments&
 
 using NamedTexts = std::vector<std::pair<std::string, std::string>>;
 
-// etcdctl takes every block of --cacert for a certificate, so it cannot read a context with a private key.
-Result<NamedTexts> variables_of_context(const os::Context& context) {
-  if (!context.text.keys.empty())
-    return fail(Code::Refused, "other clients cannot use the operator's context: make one for them with `witan grant`");
-  const os::CertificateFiles files = context.files();
-  const std::string consul = context.text.get("consul");
-  return NamedTexts{{"ETCDCTL_ENDPOINTS", context.text.get("endpoints")},
-                    {"ETCDCTL_CACERT", files.authorities},
-                    {"ETCDCTL_CERT", files.certificate},
-                    {"ETCDCTL_KEY", files.key},
-                    {"ETCDCTL_USER", context.login()},
-                    {"CONSUL_HTTP_ADDR", consul.substr(0, consul.find(','))},
-                    {"CONSUL_CACERT", files.authorities},
-                    {"CONSUL_CLIENT_CERT", files.certificate},
-                    {"CONSUL_CLIENT_KEY", files.key},
-                    {"CONSUL_HTTP_TOKEN", context.text.get("token")}};
-}
-
 NamedTexts visible_fields_of(const os::Context& context) {
   NamedTexts out = {{"context", context.name}, {"file", context.path}};
   for (const auto& [name, value] : context.text.fields)
@@ -125,17 +113,17 @@ Result<SetupReport> show_context(const os::Contexts& contexts, const Arguments& 
   if (name.empty()) name = TRY(contexts.selected());
   if (name.empty()) return fail(Code::NotFound, "no context is selected: see `witan context list`");
   const os::Context context = TRY(contexts.read(name));
-  const bool exports = arguments.has("--env");
-  const NamedTexts fields = TRY(exports ? variables_of_context(context) : visible_fields_of(context));
+  constexpr std::string_view kForms[] = {"--env", "--java", "--jaas"};
+  if (std::ranges::count_if(kForms, [&](std::string_view flag) { return arguments.has(flag); }) > 1)
+    return fail(Code::Invalid, "--env, --java and --jaas each print a file of its own: name only one");
+  if (arguments.has("--env")) return export_variables(context);
+  if (arguments.has("--java")) return export_java_properties(context);
+  if (arguments.has("--jaas")) return export_jaas_file(context);
   std::string text;
   wire::JsonObject json;
-  for (const auto& [field, value] : fields) {
-    if (value.empty()) {
-      text += fmt::format("unset {}\n", field);  // the shell may have the credentials of another cluster
-      continue;
-    }
-    text += exports ? fmt::format("export {}='{}'\n", field, absl::StrReplaceAll(value, {{"'", R"('\'')"}}))
-                    : fmt::format("{:<13}{}\n", field, value);
+  for (const auto& [field, value] : visible_fields_of(context)) {
+    if (value.empty()) continue;
+    text += fmt::format("{:<13}{}\n", field, value);
     json.bytes(field, value);
   }
   return SetupReport{text, json.line()};
@@ -180,7 +168,9 @@ CommandFamily context_commands() {
             .summary = "Print a context without its secrets",
             .help = "  witan context show\n  eval \"$(witan context show shop.context --env)\"\n",
             .parameters = {{"NAME", Kind::Name, "a name or a file (default: the selected context)"},
-                           {"--env", Kind::Switch, "print variables for etcdctl and consul, with the secrets"}},
+                           {"--env", Kind::Switch, "print variables for etcdctl and consul, with the secrets"},
+                           {"--java", Kind::Switch, "print the properties of ZooKeeper's Java client"},
+                           {"--jaas", Kind::Switch, "print the JAAS file of that client, with the password"}},
             .run = run_on_files<show_context>}},
           false};
 }

@@ -1,24 +1,20 @@
 // `witan grant`
 #include <algorithm>
-#include <filesystem>
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
-#include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
-#include "client/connection/messages.h"
-#include "foundation/base/json.h"
-#include "foundation/http/consul_error.h"
-#include "foundation/os/files/replace_file.h"
+#include "core/store/feature_level.h"
 #include "foundation/os/machine.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/access/auth_calls.h"
-#include "program/cli/consul_flags.h"
+#include "program/cli/setup/grant_consul.h"
+#include "program/cli/setup/grant_files.h"
+#include "program/cli/setup/grant_rights.h"
 #include "program/cli/setup/setup_report.h"
 
 namespace witan::cli {
@@ -29,195 +25,129 @@ constexpr std::string_view kGrantHelp = R"(Examples:
       writes shop.context, for `--context`, the library, and `witan context show --env`
   witan grant worker1 --agent --register shop
       writes worker1.context, for `witan agent --context` on the machine worker1
+  witan grant kube --write /registry/ --compact --certificate cluster.secret
+      also writes kube.pem, for a program that cannot send a password
 
 The command adds a user with a random password, a role and a policy, all with this name, and a token of Consul.
-For an existing user it adds the rights, and replaces the password only with --renew. It needs a context of root.
+For an existing user it adds the rights, and replaces the password only with --renew. It needs an administrator.
 )";
-
-// The rights of one application: on keys for all APIs, and in Consul's language for its registry.
-struct GrantedRights {
-  void add_prefix(KeyGrant::Kind kind, const std::string& prefix) {
-    keys.push_back({kind, prefix, client::prefix_end(prefix)});
-  }
-  void add_rule(std::string_view resource, std::string_view name, std::string_view policy) {
-    rules.insert(fmt::format("{} {} {{ policy = \"{}\" }}\n", resource, json_string(name), policy));
-  }
-
-  std::vector<KeyGrant> keys;
-  std::set<std::string> rules;
-};
-
-// Such a name is valid for a user, a role, a policy, a node and a file, and needs no escapes in the registry's keys.
-Result<> check_granted_name(const std::string& name) {
-  const auto is_allowed = [](char c) { return absl::ascii_isalnum(c) || c == '-' || c == '_'; };
-  if (!name.empty() && name.size() <= 64 && std::ranges::all_of(name, is_allowed)) return {};
-  return fail(Code::Invalid, fmt::format("'{}': expected at most 64 letters, digits, dashes and underscores", name));
-}
-
-// The rights are those of the table "Recipes" in docs/operate/security.md.
-Result<GrantedRights> rights_of_flags(const Arguments& arguments) {
-  using enum KeyGrant::Kind;
-  GrantedRights rights;
-  for (const auto& [flag, kind] : {std::pair("--read", Read), {"--write", ReadWrite}}) {
-    for (const std::string& prefix : arguments.all(flag)) {
-      if (prefix.empty() || prefix.ends_with('*'))
-        return fail(Code::Invalid, fmt::format("{} needs a prefix, such as /app/", flag));
-      rights.add_prefix(kind, prefix);
-    }
-  }
-  for (const std::string& service : arguments.all("--register")) {
-    TRY(check_granted_name(service));
-    for (const std::string& folder : {"services/" + service, std::string("checks"), std::string("writers")}) {
-      rights.add_prefix(ReadWrite, fmt::format("/witan/{}/{}@", folder, service));
-    }
-    rights.add_rule("service", service, "write");
-  }
-  for (const std::string& service : arguments.all("--discover")) {
-    TRY(check_granted_name(service));
-    rights.add_prefix(Read, fmt::format("/witan/services/{}/", service));
-    for (const char* const prefix : {"/witan/checks/", "/witan/checkers/", "/witan/nodes/"})
-      rights.add_prefix(Read, prefix);
-    rights.keys.push_back({Read, "/witan/settings", ""});
-    rights.add_rule("service", service, "read");
-    rights.add_rule("node_prefix", "", "read");
-  }
-  if (arguments.has("--sessions")) rights.add_rule("session_prefix", "", "write");
-  if (arguments.has("--agent")) {
-    rights.add_rule("node", arguments.text("--node", arguments.text("NAME")), "write");
-    rights.add_rule("node_prefix", "", "read");  // these two are for its DNS
-    rights.add_rule("service_prefix", "", "read");
-  }
-  return rights;
-}
-
-// Returns an empty object of JSON if there is no such policy.
-Result<std::string> policy_named(const ConsulClient& consul, const std::string& name) {
-  const Result<ConsulAnswer> found = consul.call("GET", ConsulUrl("acl/policy/name/" + name));
-  if (found) return found->body;
-  if (found.error().code == Code::NotFound ||
-      http::consul_error_kind(found.error()) == http::ConsulErrorKind::AclNotFound)
-    return "{}";
-  return found.error();
-}
-
-// Creates the policy `name`, or appends the rules that it lacks.
-Result<> grant_consul_rules(const ConsulClient& consul, const std::string& name, const std::set<std::string>& rules) {
-  const wire::JsonDocument policy(TRY(policy_named(consul, name)));
-  std::string text = policy.root()["Rules"].text();
-  if (!text.empty() && !text.ends_with('\n')) text += '\n';
-  for (const std::string& rule : rules) text += text.contains(rule) ? "" : rule;
-  const std::string body = wire::JsonObject()
-                               .field("Name", name)
-                               .field("Rules", text)
-                               .field("Description", policy.root()["Description"].text())
-                               .field("Datacenters", policy.root()["Datacenters"].texts())
-                               .text();
-  TRY(consul.call("PUT", ConsulUrl(policy.root()["ID"] ? "acl/policy/" + policy.root()["ID"].text() : "acl/policy"),
-                  body));
-  return {};
-}
-
-std::string description_of_token(const std::string& name) { return "witan grant " + name; }
-
-Result<> delete_granted_tokens(const ConsulClient& consul, const std::string& name) {
-  const ConsulAnswer listed = TRY(consul.call("GET", ConsulUrl("acl/tokens")));
-  const wire::JsonDocument tokens(listed.body);
-  for (const wire::Json& token : tokens.root().items()) {
-    if (token["Description"].text() == description_of_token(name))
-      TRY(consul.call("DELETE", ConsulUrl("acl/token/" + token["AccessorID"].text())));
-  }
-  return {};
-}
-
-Result<std::string> replace_granted_token(const ConsulClient& consul, const std::string& name) {
-  TRY(delete_granted_tokens(consul, name));
-  const std::string link = fmt::format("[{}]", wire::JsonObject().field("Name", name).text());
-  const std::string body = wire::JsonObject()
-                               .field("Description", description_of_token(name))
-                               .raw("Roles", link)
-                               .raw("Policies", link)
-                               .text();
-  const ConsulAnswer created = TRY(consul.call("PUT", ConsulUrl("acl/token"), body));
-  return wire::JsonDocument(created.body).root()["SecretID"].text();
-}
 
 // Every step can be repeated, so the same command completes a grant that was interrupted.
 class Grant {
  public:
+  // `connection` must have a context.
   Grant(const Client& client, const Connection& connection, const Arguments& arguments)
       : calls_(client), connection_(connection), arguments_(arguments) {}
 
+  // All checks come before the first change.
   Result<SetupReport> run() {
     TRY(check_granted_name(name_));
     if (name_ == "root" || name_ == "anonymous")
       return fail(Code::Invalid, name_ + " has a meaning of its own: choose another name");
-    if (!connection_.context)
-      return fail(Code::Invalid, "the new context copies the addresses of yours: see `witan context add --help`");
     const GrantedRights rights = TRY(rights_of_flags(arguments_));
-    // Only Consul's API can end a token, and an old token must not outlive these commands.
-    const bool needs_consul = arguments_.has("--agent") || arguments_.has("--renew") || arguments_.has("--revoke");
-    if (needs_consul || !connection_.context->text.get("consul").empty()) consul_ = TRY(consul_client_of(connection_));
-    if (consul_) consul_->timeout = connection_.options.timeout;
     const AuthCalls::Names users = TRY(calls_.users());
-    const bool exists = std::ranges::count(users, name_) > 0;
+    user_exists_ = std::ranges::count(users, name_) > 0;
+    TRY(connect_to_consul());
     if (arguments_.has("--revoke")) return revoke(users);
-    if (!exists && arguments_.has("--renew")) return fail(Code::NotFound, "there is no user " + name_);
-    // The caller would take the report below for a context.
-    if (exists && !arguments_.has("--renew") && prints_context())
-      return fail(Code::Exists, name_ + " exists: add --renew for a new context, or leave out --file to add rights");
-    if (exists && !arguments_.has("--renew")) {
-      TRY(add_rights(rights));
-      TRY(calls_.grant_role(name_, name_));
-      return report("added the rights to the existing user; --renew also writes a new context");
-    }
-    if (!prints_context()) TRY(check_file());
+    TRY(prepare_files());
+    TRY(check_feature_level());
     TRY(add_rights(rights));
-    const std::string context = TRY(issue_credentials(exists));
-    if (prints_context())
-      return SetupReport{context, wire::JsonObject().field("user", name_).field("context", context).line()};
-    TRY(os::replace_file(path_, context, 0600));
-    return report("wrote " + path_);
+    IssuedUser user{.name = name_, .roles = rights.roles};
+    user.roles.push_back(role_);
+    return issue(std::move(user));
   }
 
  private:
-  bool prints_context() const { return path_ == "-"; }
+  bool makes_context() const { return !user_exists_ || arguments_.has("--renew"); }
 
   SetupReport report(const std::string& result) const {
     return {fmt::format("{}: {}\n", name_, result),
             wire::JsonObject().field("user", name_).bytes("result", result).line()};
   }
 
-  // A wrong path must change nothing in the cluster. Only an older context of this user and cluster is replaced.
-  Result<> check_file() const {
-    TRY(os::ReplacedFile(path_, 0600).check());
-    std::error_code ignored;
-    if (!std::filesystem::exists(path_, ignored)) return {};
-    const Result<os::Context> old = os::Contexts::of_process().read(os::absolute_path(path_));
-    if (old && old->text.get("user") == name_ &&
-        old->text.get("endpoints") == connection_.context->text.get("endpoints"))
-      return {};
-    return fail(Code::Exists, path_ + " exists, and is no context of this user: name another --file");
+  // Only Consul's API can make or end a token. These flags need a token, or must not leave an old one.
+  Result<> connect_to_consul() {
+    constexpr std::string_view kFlags[] = {"--agent", "--dns", "--sidecar", "--renew", "--revoke"};
+    const bool is_needed = std::ranges::any_of(kFlags, [this](std::string_view flag) { return arguments_.has(flag); });
+    if (!is_needed && connection_.context->text.get("consul").empty()) return {};
+    const AuthCalls::Names roles = TRY(user_exists_ ? calls_.roles_of(name_) : AuthCalls::Names());
+    consul_ = TRY(ConsulGrant::connect(connection_, name_, roles));
+    role_ = consul_->role();
+    for (const std::string& warning : consul_->warnings()) print_error("witan: warning: " + warning);
+    return {};
   }
 
+  Result<> prepare_files() {
+    if (!user_exists_ && arguments_.has("--renew")) return fail(Code::NotFound, "there is no user " + name_);
+    // The caller would take the report for a context.
+    if (!makes_context() && files_.prints_context())
+      return fail(Code::Exists, name_ + " exists: add --renew for a new context, or leave out --file to add rights");
+    if (makes_context()) TRY(files_.prepare_context());
+    return arguments_.has("--certificate") ? files_.prepare_certificate(arguments_.text("--certificate")) : Result<>();
+  }
+
+  Result<> check_feature_level() {
+    can_issue_ = TRY(calls_.can_issue());
+    if (can_issue_) return {};
+    const std::string need = fmt::format("needs feature level {}: upgrade all members", store::kFeatureOfGrants);
+    for (const char* const flag : {"--certificate", "--backup", "--compact"}) {
+      if (arguments_.has(flag)) return fail(Code::Refused, fmt::format("{} {}", flag, need));
+    }
+    if (makes_context()) print_error(fmt::format("witan: a login by SASL {}, and then use --renew", need));
+    return {};
+  }
+
+  // A right replaces the role's right on the same range, so a new right to read must keep an earlier one to write.
   Result<> add_rights(const GrantedRights& rights) const {
     const AuthCalls::Names roles = TRY(calls_.roles());
-    if (std::ranges::count(roles, name_) == 0) TRY(calls_.add_role(name_));
-    for (const KeyGrant& right : rights.keys) TRY(calls_.grant(name_, right));
-    return consul_ ? grant_consul_rules(*consul_, name_, rights.rules) : Result<>();
+    if (std::ranges::count(roles, role_) == 0) {
+      TRY(calls_.add_role(role_));
+    } else if (!user_exists_) {
+      print_error(fmt::format("witan: warning: the role {} exists already, so the new user gets its rights", role_));
+    }
+    std::vector<KeyGrant> held = TRY(calls_.rights_of(role_));
+    for (KeyGrant right : rights.keys) {
+      const auto has_other_kind = [&](const KeyGrant& one) {
+        return one.key == right.key && one.end == right.end && one.kind != right.kind;
+      };
+      if (std::ranges::any_of(held, has_other_kind)) right.kind = KeyGrant::Kind::ReadWrite;
+      TRY(calls_.grant(role_, right));
+      held.push_back(std::move(right));
+    }
+    return consul_ ? consul_->add_rules(rights.rules) : Result<>();
   }
 
-  // Returns the text of the new context.
-  Result<std::string> issue_credentials(bool user_exists) const {
-    const os::Context& own = *connection_.context;
-    const std::string password = fmt::format("{:016x}{:016x}", os::random_seed(), os::random_seed());
-    os::CredentialText text{.fields = {{"user", name_}, {"password", password}},
-                            .certificates = {own.authorities().begin(), own.authorities().end()}};
-    for (const char* const field : {"endpoints", "zookeeper", "consul"}) text.fields[field] = own.text.get(field);
-    if (!own.text.get("cacert").empty()) text.certificates = TRY(os::authorities_in_pem(own.files().authorities));
-    if (consul_) text.fields["token"] = TRY(replace_granted_token(*consul_, name_));
-    TRY(user_exists ? calls_.change_password(name_, password) : calls_.add_user(name_, password));
-    TRY(calls_.grant_role(name_, name_));
-    return os::format_context(text);
+  // The user is stored last, because a new password ends the login of an administrator who renews its own grant.
+  Result<SetupReport> issue(IssuedUser user) const {
+    GrantedToken token;
+    if (makes_context()) {
+      if (consul_) token = TRY(consul_->replace_token());
+      user.password = fmt::format("{:016x}{:016x}", os::random_seed(), os::random_seed());
+      user.token = token.accessor;
+    }
+    const std::string credential_id = TRY(store_user(user));
+    std::string context;
+    if (makes_context()) context = TRY(files_.write_context({user.password, token.secret}));
+    if (arguments_.has("--certificate")) TRY(files_.write_certificate(credential_id));
+    if (!files_.prints_context()) return report(describe_result());
+    return SetupReport{context, wire::JsonObject().field("user", name_).field("context", context).line()};
+  }
+
+  // Returns the credential id; empty if the cluster has only etcd's calls for users.
+  Result<std::string> store_user(const IssuedUser& user) const {
+    if (can_issue_) return calls_.issue(user);
+    if (!user_exists_) TRY(calls_.add_user(name_, user.password));
+    for (const std::string& role : user.roles) TRY(calls_.grant_role(name_, role));
+    if (user_exists_ && !user.password.empty()) TRY(calls_.change_password(name_, user.password));
+    return std::string();
+  }
+
+  std::string describe_result() const {
+    const bool has_certificate = arguments_.has("--certificate");
+    if (makes_context())
+      return "wrote " + files_.context_path() + (has_certificate ? " and " + files_.certificate_path() : "");
+    if (has_certificate) return "wrote " + files_.certificate_path() + "; the earlier credentials stay valid";
+    return "added the rights to the existing user; --renew also writes a new context";
   }
 
   // The rights go, too, because a later grant to this name would inherit them. The user goes last, so that the command
@@ -225,12 +155,12 @@ class Grant {
   Result<SetupReport> revoke(const AuthCalls::Names& users) const {
     if (arguments_.texts.size() > 2)
       return fail(Code::Invalid, "--revoke ends the whole grant, and takes no rights: see `witan auth role revoke`");
-    TRY(delete_granted_tokens(*consul_, name_));
-    if (std::ranges::count(users, name_) == 0) return fail(Code::NotFound, "there is no user " + name_);
+    TRY(consul_->delete_tokens());
+    if (!user_exists_) return fail(Code::NotFound, "there is no user " + name_);
     bool is_shared = false;
     for (const std::string& user : users) {
       const AuthCalls::Names roles = TRY(calls_.roles_of(user));
-      is_shared |= user != name_ && std::ranges::count(roles, name_) > 0;
+      is_shared |= user != name_ && std::ranges::count(roles, role_) > 0;
     }
     if (!is_shared) TRY(delete_rights());
     TRY(calls_.delete_user(name_));
@@ -240,21 +170,28 @@ class Grant {
   }
 
   Result<> delete_rights() const {
-    const wire::JsonDocument policy(TRY(policy_named(*consul_, name_)));
-    if (const wire::Json id = policy.root()["ID"]) TRY(consul_->call("DELETE", ConsulUrl("acl/policy/" + id.text())));
+    TRY(consul_->delete_rules());
     const AuthCalls::Names roles = TRY(calls_.roles());
-    return std::ranges::count(roles, name_) > 0 ? calls_.delete_role(name_) : Result<>();
+    return std::ranges::count(roles, role_) > 0 ? calls_.delete_role(role_) : Result<>();
   }
 
   const AuthCalls calls_;
   const Connection& connection_;
   const Arguments& arguments_;
   const std::string name_ = arguments_.text("NAME");
-  const std::string path_ = arguments_.text("--file", name_ + ".context");
-  std::optional<ConsulClient> consul_;  // none: the context has no address of Consul's API
+  std::string role_ = name_;
+  GrantFiles files_{*connection_.context, {name_, arguments_.text("--file", name_ + ".context")}};
+  std::optional<ConsulGrant> consul_;  // none: the context has no address of Consul's API
+  bool user_exists_ = false;
+  bool can_issue_ = false;  // see AuthCalls::can_issue()
 };
 
 int run_grant(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  if (!command.connection.context) {
+    return fail_reading(
+        command, "grant",
+        {Code::Invalid, "the new context copies the addresses of yours: see `witan context add --help`"});
+  }
   const Result<SetupReport> report = Grant(client, command.connection, arguments).run();
   return report ? print_setup_report(command, report) : fail_reading(command, "grant", report.error());
 }
@@ -268,13 +205,20 @@ CommandFamily grant_command() {
       {"NAME", Kind::Name, "the application or machine", {}, true},
       {"--write", Kind::Texts, "may read and write the keys with this prefix", "PREFIX"},
       {"--read", Kind::Texts, "may read the keys with this prefix", "PREFIX"},
+      {"--follow", Kind::Texts, "may follow this configuration, and reject a push", "CONFIGURATION"},
       {"--register", Kind::Texts, "may register this service", "SERVICE"},
-      {"--discover", Kind::Texts, "may find this service", "SERVICE"},
+      {"--discover", Kind::Texts, "may find this service; '*': all services", "SERVICE"},
+      {"--sidecar", Kind::Texts, "may run the mesh's proxy for this service", "SERVICE"},
+      {"--dns", Kind::Switch, "may read all services and nodes, as the --dns-token of a member"},
       {"--sessions", Kind::Switch, "may create and destroy all sessions of Consul, as its locks need"},
       {"--agent", Kind::Switch, "may register a node, and read all services for its DNS"},
       {"--node", Kind::Name, "with --agent: the name of the node (default: NAME)", "NAME"},
+      {"--backup", Kind::Switch, "may take backups and run the archiver, and so read every secret"},
+      {"--compact", Kind::Switch, "may compact the history of all keys, as Kubernetes does"},
+      {"--admin", Kind::Switch, "has all rights, as a further administrator"},
+      {"--certificate", Kind::Name, "also write NAME.pem, a client certificate from this cluster file", "CLUSTER_FILE"},
       {"--file", Kind::Name, "the new context; - prints it (default: NAME.context)", "FILE"},
-      {"--renew", Kind::Switch, "replace the password and the token, which ends the old context"},
+      {"--renew", Kind::Switch, "replace the password and the token, which ends the old context and certificates"},
       {"--revoke", Kind::Switch, "delete the user, the token, the role and the policy"}};
   return {"grant",
           kSummary,

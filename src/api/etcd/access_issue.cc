@@ -1,0 +1,80 @@
+// witan.Access/Issue: gives a user its roles and all its credentials, for `witan grant` (core C6a). This is one change,
+// so that administrators can renew their own grants. docs/internals/formats/access.md has the messages.
+#include <memory>
+#include <string>
+#include <utility>
+
+#include <absl/strings/escaping.h>
+#include <fmt/format.h>
+
+#include "api/etcd/auth_calls.h"
+#include "api/etcd/handlers.h"
+#include "core/auth/sasl_secret.h"
+#include "core/store/feature_level.h"
+#include "foundation/proto/etcd/access.pb.h"
+
+namespace witan::api::etcd {
+namespace {
+
+// The SASL secret is a fast hash, so the password must be too long to guess. `witan grant` sends 128 random bits.
+constexpr size_t kMinIssuedPassword = 32;
+constexpr size_t kCredentialIdBytes = 16;
+
+Result<> check_issue(Service& service, const witanpb::IssueRequest& request) {
+  if (const uint32_t level = service.client().view().feature_level; level < store::kFeatureOfGrants) {
+    return fail(Code::Refused, fmt::format("issued credentials need feature level {}, and the cluster has level {}",
+                                           store::kFeatureOfGrants, level));
+  }
+  if (!request.password().empty() && request.password().size() < kMinIssuedPassword) {
+    return fail(Code::Invalid, fmt::format("an issued password has at least {} random characters", kMinIssuedPassword));
+  }
+  return request.user().empty() ? Result<>() : check_name(request.user(), Error::UserEmpty);
+}
+
+// `hash` is that of the request's password. Without a password, the user must exist, and keeps its credentials.
+Result<auth::User> issued_user(Service& service, const auth::Tables& tables, const witanpb::IssueRequest& request,
+                               const std::string& hash) {
+  const uint32_t revision = tables.revision + 1;
+  const auth::User* const before = tables.user(request.user());
+  if (before == nullptr && hash.empty()) return refuse_with(Error::UserNotFound).error();
+  auth::User user = before != nullptr ? *before : auth::User{.name = request.user(), .created = revision};
+  for (const std::string& role : request.roles()) TRY(give_role(service, tables, user, role));
+  if (!hash.empty()) {
+    user.set_password(hash, revision);
+    user.sasl_secret = auth::sasl_secret_of({user.name, request.password()});
+    user.token = request.token();
+  }
+  if (user.credential_id.empty())
+    user.credential_id = absl::BytesToHexString(service.access().new_secret(kCredentialIdBytes));
+  return user;
+}
+
+void commit_issue(Service& service, CallKey call, const witanpb::IssueRequest& request, const std::string& hash) {
+  // The id comes from the plan, because the tables may already have a later one when the answer is sent.
+  const auto response = std::make_shared<witanpb::IssueResponse>();
+  auto plan = [&service, request, hash, response](const auth::Tables& tables, auth::Change& change) -> Result<> {
+    auth::User user = TRY(issued_user(service, tables, request, hash));
+    response->set_credential_id(user.credential_id);
+    change.put.users.push_back(std::move(user));
+    return {};
+  };
+  change_tables(service, call, std::move(plan), [response](Service& at, CallKey key) { at.reply(key, *response); });
+}
+
+}  // namespace
+
+void access_issue(Service& service, CallKey call, std::string_view message) {
+  witanpb::IssueRequest request;
+  if (!service.parse(call, message, request)) return;
+  if (const Result<> valid = check_issue(service, request); !valid)
+    return service.fail(call, status_of_access(valid.error()));
+  const bool only_asks_for_support = request.user().empty();
+  if (only_asks_for_support) return service.reply(call, witanpb::IssueResponse());
+  if (request.password().empty()) return commit_issue(service, call, request, "");
+  const auto on_hash = [&service, call, request](const Result<std::string>& hash) {
+    hash ? commit_issue(service, call, request, *hash) : service.fail(call, status_of_access(hash.error()));
+  };
+  service.access().hash_password(service.transport().remote(call), request.password(), on_hash);
+}
+
+}  // namespace witan::api::etcd

@@ -1,0 +1,155 @@
+#include "program/cli/setup/grant_rights.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+#include <absl/strings/ascii.h>
+#include <fmt/format.h>
+
+#include "client/connection/messages.h"
+#include "core/auth/tables.h"
+#include "foundation/base/json.h"
+#include "services/registry/records.h"
+
+namespace witan::cli {
+namespace {
+
+// Each public function adds the rights of one flag.
+class RightsBuilder {
+ public:
+  using enum KeyGrant::Kind;
+
+  void read(const std::string& prefix) { add_subtree(Read, prefix); }
+  void write(const std::string& prefix) { add_subtree(ReadWrite, prefix); }
+
+  // A follower reports which version it accepts, but cannot push.
+  void follow(const std::string& configuration) {
+    const std::string name = configuration.substr(0, configuration.find_last_not_of('/') + 1);
+    add_prefix(Read, name + '/');
+    add_prefix(ReadWrite, name + "/state/reports/");
+  }
+
+  // The keys cover only the service's private nodes.
+  void register_service(const std::string& service) {
+    const std::string name = registry::segment(service);
+    for (const std::string& folder : {"services/" + name, std::string("checks"), std::string("writers")}) {
+      add_prefix(ReadWrite, fmt::format("/witan/{}/{}@", folder, name));
+    }
+    add_service_rule(service, "write");
+  }
+
+  void discover(const std::string& service) {
+    const bool is_all = service == "*";
+    add_prefix(Read, is_all ? std::string(registry::kServices) : registry::service_prefix(service));
+    for (const char* const prefix : {"/witan/checks/", "/witan/checkers/", "/witan/nodes/"}) add_prefix(Read, prefix);
+    rights.keys.push_back({Read, "/witan/settings", ""});
+    is_all ? add_rule("service_prefix", "", "read") : add_service_rule(service, "read");
+    add_rule("node_prefix", "", "read");
+    add_agent_self();
+  }
+
+  // A sidecar gets the certificate of its service, registers itself, and looks up any upstream.
+  void sidecar(const std::string& service) {
+    add_service_rule(service, "write");
+    add_service_rule(service + "-sidecar-proxy", "write");
+    add_service_rule(service + "-proxy", "write");
+    dns();
+  }
+
+  void sessions() {
+    add_rule("session_prefix", "", "write");
+    add_agent_self();
+  }
+
+  void dns() {
+    add_rule("node_prefix", "", "read");
+    add_rule("service_prefix", "", "read");
+  }
+
+  void agent(const std::string& node) {
+    add_rule("node", node, "write");
+    dns();
+  }
+
+  // The rule makes the token an administrator, too.
+  void admin() {
+    rights.roles.emplace_back(auth::kRoot);
+    rights.rules.insert("acl = \"write\"\n");
+  }
+
+  void backup() { rights.roles.emplace_back(auth::kBackupRole); }
+
+  // The API servers of Kubernetes agree through this key on which of them compacts.
+  void compact() {
+    rights.roles.emplace_back(auth::kCompactRole);
+    rights.keys.push_back({ReadWrite, "compact_rev_key", ""});
+  }
+
+  GrantedRights rights;
+
+ private:
+  void add_prefix(KeyGrant::Kind kind, const std::string& prefix) {
+    rights.keys.push_back({kind, prefix, client::prefix_end(prefix)});
+  }
+
+  // The prefix "/shop/" also gives the znode "/shop", which ZooKeeper's clients read before its children.
+  void add_subtree(KeyGrant::Kind kind, const std::string& prefix) {
+    add_prefix(kind, prefix);
+    const bool has_own_znode = prefix.size() > 1 && prefix.starts_with('/') && prefix.ends_with('/');
+    if (has_own_znode) rights.keys.push_back({kind, prefix.substr(0, prefix.size() - 1), ""});
+  }
+
+  void add_rule(std::string_view resource, std::string_view name, std::string_view policy) {
+    rights.rules.insert(fmt::format("{} {} {{ policy = \"{}\" }}\n", resource, json_string(name), policy));
+  }
+
+  // Rules tell capital letters apart, but the catalog and DNS do not.
+  void add_service_rule(const std::string& service, std::string_view policy) {
+    add_rule("service", service, policy);
+    add_rule("service", absl::AsciiStrToLower(service), policy);
+  }
+
+  // Prometheus, `consul lock` and `consul watch` begin with a request for /v1/agent/self.
+  void add_agent_self() { add_rule("agent_prefix", "", "read"); }
+};
+
+}  // namespace
+
+Result<> check_granted_name(const std::string& name) {
+  const auto is_allowed = [](char c) { return absl::ascii_isalnum(c) || c == '-' || c == '_'; };
+  if (!name.empty() && name.size() <= 64 && std::ranges::all_of(name, is_allowed)) return {};
+  return fail(Code::Invalid, fmt::format("'{}': expected at most 64 letters, digits, dashes and underscores", name));
+}
+
+// The flags come in three groups, by the check of their values: prefixes, services, and switches.
+Result<GrantedRights> rights_of_flags(const Arguments& arguments) {
+  using Builder = RightsBuilder;
+  Builder builder;
+  for (const auto& [flag, add] :
+       {std::pair("--read", &Builder::read), {"--write", &Builder::write}, {"--follow", &Builder::follow}}) {
+    for (const std::string& prefix : arguments.all(flag)) {
+      if (prefix.empty() || prefix.ends_with('*'))
+        return fail(Code::Invalid, fmt::format("{} needs a prefix, such as /app/", flag));
+      (builder.*add)(prefix);
+    }
+  }
+  for (const auto& [flag, add] : {std::pair("--register", &Builder::register_service),
+                                  {"--discover", &Builder::discover},
+                                  {"--sidecar", &Builder::sidecar}}) {
+    for (const std::string& service : arguments.all(flag)) {
+      const bool discovers_all = add == &Builder::discover && service == "*";
+      if (!discovers_all) TRY(check_granted_name(service));
+      (builder.*add)(service);
+    }
+  }
+  if (arguments.has("--sessions")) builder.sessions();
+  if (arguments.has("--dns")) builder.dns();
+  if (arguments.has("--agent")) builder.agent(arguments.text("--node", arguments.text("NAME")));
+  if (arguments.has("--admin")) builder.admin();
+  if (arguments.has("--backup")) builder.backup();
+  if (arguments.has("--compact")) builder.compact();
+  return std::move(builder.rights);
+}
+
+}  // namespace witan::cli

@@ -1,0 +1,24 @@
+// GrantedRights: the rights behind the flags of `witan grant`. docs/operate/contexts.md has the table.
+#pragma once
+
+#include <set>
+#include <string>
+#include <vector>
+
+#include "program/cli/access/auth_calls.h"
+#include "program/cli/subcommand.h"
+
+namespace witan::cli {
+
+struct GrantedRights {
+  std::vector<KeyGrant> keys;      // for all APIs; a range may occur twice
+  std::set<std::string> rules;     // lines of a policy, for Consul's API
+  std::vector<std::string> roles;  // built-in roles
+};
+
+// Such a name is valid for a user, a role, a policy, a node and a file, and needs no escapes in the registry's keys.
+// Error of both functions: Invalid.
+Result<> check_granted_name(const std::string& name);
+Result<GrantedRights> rights_of_flags(const Arguments& arguments);
+
+}  // namespace witan::cli
