@@ -8,8 +8,6 @@ namespace witan::server {
 namespace {
 
 constexpr Duration kCertificatePollInterval = seconds(1);
-constexpr env::Metric kCertificateExpiry{"witan_certificate_expiry_seconds", env::MetricKind::Gauge,
-                                         "The end of the validity of a certificate, in seconds since 1970."};
 
 }  // namespace
 

@@ -13,6 +13,9 @@
 
 namespace witan::server {
 
+inline constexpr env::Metric kCertificateExpiry{"witan_certificate_expiry_seconds", env::MetricKind::Gauge,
+                                                "The end of the validity of a certificate, in seconds since 1970."};
+
 // The files are read on a thread of the watcher, so that a slow disk delays no client.
 class CertificateWatcher {
  public:

@@ -10,6 +10,7 @@
 #include "api/consul/federation/federation.h"
 #include "api/consul/federation/replicator.h"
 #include "core/node/ports/remote.h"
+#include "program/server/cluster_file_metrics.h"
 
 namespace witan::server {
 namespace {
@@ -68,6 +69,7 @@ console::AskMember MemberConsole::asker(node::Node& node) {
 void MemberConsole::start(node::Node& node, ApiLoop& loop, const Shared& shared) {
   loop_ = &loop.loop();
   shared.metrics.add(consensus_, [this](env::MetricPage& page) { measure_peer_ports(config_, page); });
+  shared.metrics.add(consensus_, [file = cluster_file_metrics(config_)](env::MetricPage& page) { page.add(file); });
   const bool has_port = config_.etcd_listen && !config_.etcd_advertise.empty();
   console::Options options{.endpoint = has_port ? config_.etcd_advertise.front().text() : "",
                            .hosts = console_hosts_of(config_),

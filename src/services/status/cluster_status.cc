@@ -12,14 +12,13 @@
 #include "foundation/base/json.h"
 #include "foundation/wire/json_object.h"
 #include "services/status/links.h"
+#include "services/status/trust_warnings.h"
 
 namespace witan::health {
 namespace {
 
 // A larger difference has a visible effect on leases and time stamps.
 constexpr int64_t kClockTolerance_ms = 500;
-constexpr int64_t kDay_s = 86'400;
-constexpr int64_t kCertificateNotice_s = 30 * kDay_s;
 // A few slow writes happen on every shared disk.
 constexpr double kSlowSyncsTolerated = 0.5;
 // Besides two snapshots, a member needs room for a few segments of its log.
@@ -89,7 +88,9 @@ std::string member_json(const ClusterStatus& cluster, const MemberStatus& member
   out.field("size_bytes", member.size).field("in_use_bytes", member.in_use).field("quota_bytes", member.quota);
   const std::optional<int64_t> clock = cluster.clock_ms(member);
   out.raw("clock_difference_ms", clock ? std::to_string(*clock) : "null");
-  if (member.certificate_left_s) out.field("certificate_expires_in_s", *member.certificate_left_s);
+  const int64_t left_s =
+      std::min(member.certificate_left_s.value_or(INT64_MAX), member.authority_left_s.value_or(INT64_MAX));
+  if (left_s != INT64_MAX) out.field("certificate_expires_in_s", left_s);
   out.optional("unprotected_peer_port", member.unprotected_peer_port);
   out.optional("stalled", cluster.is_stalled(member));
   if (member.disk_free) out.field("disk_free_bytes", *member.disk_free);
@@ -128,6 +129,7 @@ void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>&
       out.push_back(fmt::format("the clock of {} differs from the majority's by {}", name, clock_text(*clock)));
     }
     if (member.certificate_left_s.value_or(0) < 0) out.push_back(fmt::format("a certificate of {} has expired", name));
+    if (member.authority_left_s.value_or(0) < 0) out.push_back(fmt::format("the CA of {} has expired", name));
     for (const std::string& error : member.errors) {
       // These two errors have their own sentences above.
       if (error != "etcdserver: no leader" && error != kDiskHangs) errors.insert(error_text(cluster, error));
@@ -141,7 +143,7 @@ std::vector<std::string> faults_of(const ClusterStatus& cluster) {
   std::vector<std::string> out;
   add_member_problems(cluster, out);
   std::ranges::copy(broken_links(answering_members(cluster)), std::back_inserter(out));
-  if (cluster.id == 0) {
+  if (cluster.id == 0 && std::ranges::none_of(cluster.members, &MemberStatus::fails_tls)) {
     out.emplace_back("no endpoint answers: is a server running there? Use --endpoints to name others");
   }
   return out;
@@ -185,6 +187,25 @@ void add_prefix_warnings(const ClusterStatus& cluster, std::vector<std::string>&
                               usage.prefix, usage.used < usage.limit ? "nearly full" : "full", usage.used,
                               usage.resource, usage.limit));
   }
+}
+
+// These failures are no problems of this cluster, because an upgrade must not wait for another datacenter.
+void add_datacenter_warnings(const ClusterStatus& cluster, std::vector<std::string>& out) {
+  std::map<std::string, std::vector<std::string>> cut_off;  // the members by datacenter
+  for (const MemberStatus* member : answering_members(cluster)) {
+    for (const std::string& name : member->unreached_datacenters) cut_off[name].push_back(name_of(*member));
+  }
+  for (const auto& [datacenter, names] : cut_off) {
+    out.push_back(fmt::format(
+        "the link to the datacenter {} is down at {}; the log and the console's page Datacenters have the reason",
+        datacenter, fmt::join(names, ", ")));
+  }
+  const MemberStatus* const leader = cluster.leader();
+  if (leader == nullptr || !leader->replication_fails) return;
+  out.push_back(
+      fmt::format("the replication from the primary datacenter fails, so changes of tokens and intentions do not "
+                  "arrive; the log of {} has the reason",
+                  name_of(*leader)));
 }
 
 std::string_view word_for(Condition condition) {
@@ -329,13 +350,10 @@ std::vector<std::string> warnings_of(const ClusterStatus& cluster) {
       out.push_back(fmt::format("the disk of {} has only {} MiB free, and a member ends when its disk is full",
                                 name_of(member), *member.disk_free >> 20));
     }
-    const int64_t left_s = member.certificate_left_s.value_or(INT64_MAX);
-    // An expired certificate is reported as a problem instead.
-    if (left_s < 0 || left_s >= kCertificateNotice_s) continue;
-    out.push_back(fmt::format(
-        "a certificate of {} expires in {}", name_of(member),
-        left_s < 2 * kDay_s ? fmt::format("{} minutes", left_s / 60) : fmt::format("{} days", left_s / kDay_s)));
   }
+  add_expiry_warnings(cluster, out);
+  add_rotation_warnings(cluster, out);
+  add_datacenter_warnings(cluster, out);
   add_zone_warnings(cluster, out);
   add_prefix_warnings(cluster, out);
   add_access_warnings(cluster, out);

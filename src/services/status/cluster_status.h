@@ -41,6 +41,16 @@ struct PrefixUsage {
   int64_t limit = 0;
 };
 
+// The CAs of the cluster file with which a member has started, each as an opaque id.
+struct Trust {
+  std::string oldest;
+  std::string newest;
+  std::string signer;  // `oldest` or `newest`
+
+  bool has_two() const { return oldest != newest; }
+  friend auto operator<=>(const Trust&, const Trust&) = default;
+};
+
 // State reported by one member. The fields after `error` are only valid if `error` is empty.
 struct MemberStatus {
   MemberId id = kNoMember;  // kNoMember: unknown, because the endpoint did not answer
@@ -66,7 +76,7 @@ struct MemberStatus {
   std::string commit = {};
   uint32_t feature_level = 0;
   uint32_t max_feature_level = 0;
-  // The time until the first of its certificates and authorities expires, by this machine's clock; none: no TLS.
+  // The time until the first of its own certificates expires, by this machine's clock; none: no TLS.
   std::optional<int64_t> certificate_left_s = {};
   bool refuses_caller = false;             // `error` is a refusal of access control
   double slow_syncs = 0;                   // the share of the last writes of its log that were slow
@@ -83,6 +93,12 @@ struct MemberStatus {
   std::map<MemberId, std::string> zones = {};  // of all members that have a zone
   std::vector<PrefixUsage> prefixes = {};
   std::string metrics_error = {};  // the reason if the request for the metrics got no answer
+
+  bool fails_tls = false;  // `error` is a failure of TLS that lasts until a file or a flag changes
+  std::optional<int64_t> authority_left_s = {};  // as certificate_left_s, for its CAs
+  std::optional<Trust> trust = {};               // none: no cluster file, or an earlier release
+  std::vector<std::string> unreached_datacenters = {};
+  bool replication_fails = false;  // only on the leader of a secondary datacenter
 
   bool votes() const { return listed && !learner; }
   bool answers() const { return error.empty(); }
@@ -126,9 +142,7 @@ std::string clock_text(int64_t ms);
 
 // Problems of the cluster and the parts that could not be seen, one sentence each; empty if the cluster is healthy.
 std::vector<std::string> problems_of(const ClusterStatus& cluster);
-// Risks, which do not change the condition: a certificate that expires within 30 days, a slow or nearly full disk, an
-// even number of voters, a zone with too many voters, a nearly full prefix, an unprotected peer port, and a trial of
-// access control.
+// Risks, which do not change the condition. docs/reference/status.md lists them.
 std::vector<std::string> warnings_of(const ClusterStatus& cluster);
 // The next steps for an operator after a lost quorum or an alarm.
 std::vector<std::string> advice_for(const ClusterStatus& cluster);

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -44,6 +45,62 @@ TEST(Verdict, EvenNumberOfVotersIsAWarning) {
   EXPECT_EQ(condition_of(cluster), Condition::Healthy);
   cluster.members[3].learner = true;
   EXPECT_THAT(warnings_of(cluster), IsEmpty());
+}
+
+// Returns the warnings of a healthy cluster whose members have these metrics.
+std::vector<std::string> warnings_with(const std::vector<std::string>& pages) {
+  ClusterStatus cluster = with_clocks({0, 0, 0});
+  for (size_t i = 0; i < pages.size(); ++i) read_metrics({'\n' + pages[i] + '\n', {}, {}}, cluster.members[i]);
+  EXPECT_EQ(condition_of(cluster), Condition::Healthy);
+  return warnings_of(cluster);
+}
+
+// Each file has three letters: its oldest, its newest and its signing CA.
+std::vector<std::string> warnings_with_files(std::initializer_list<std::string> files) {
+  std::vector<std::string> pages;
+  for (const std::string& file : files) {
+    pages.push_back(
+        fmt::format(R"(witan_cluster_file_info{{oldest="{}",newest="{}",signer="{}"}} 1)", file[0], file[1], file[2]));
+  }
+  return warnings_with(pages);
+}
+
+TEST(Verdict, RotationWarnsOfTheMembersThatAreBehind) {
+  EXPECT_THAT(warnings_with_files({"aaa", "aaa", "aaa"}), IsEmpty());
+  EXPECT_THAT(warnings_with_files({"aba", "aaa", "aaa"}), ElementsAre(HasSubstr("`add` has not reached n2, n3;")));
+  EXPECT_THAT(warnings_with_files({"aba", "abb", "abb"}), ElementsAre(HasSubstr("`switch` has not reached n1;")));
+  EXPECT_THAT(warnings_with_files({"bbb", "bbb", "abb"}), ElementsAre(HasSubstr("still give access at n3;")));
+  EXPECT_THAT(warnings_with_files({"bcb", "bbb", "abb"}),
+              ElementsAre(HasSubstr("still give access at n3;"), HasSubstr("`add` has not reached n2;")));
+  EXPECT_THAT(warnings_with_files({"aba", "aca", "aba"}),
+              ElementsAre(HasSubstr("n1, n3 and of n2 have different CAs")));
+}
+
+TEST(Verdict, NextStepOfARotationNeedsTheReportsOfAllMembers) {
+  EXPECT_THAT(warnings_with_files({"aba", "aba", "aba"}), ElementsAre(HasSubstr("next step is `switch`")));
+  EXPECT_THAT(warnings_with_files({"abb", "abb", "abb"}), ElementsAre(HasSubstr("next step is `drop`")));
+  EXPECT_THAT(warnings_with_files({"abb", "abb"}), ElementsAre(HasSubstr("check the cluster file of n3")));
+}
+
+TEST(Verdict, ExpiringAuthorityIsCalledACa) {
+  const std::string authority = R"(witan_certificate_expiry_seconds{kind="authority",use="clients"} 864000)";
+  const std::string own = R"(witan_certificate_expiry_seconds{kind="own",use="clients"} 600)";
+  EXPECT_THAT(warnings_with({authority, authority + '\n' + own}),
+              ElementsAre("a certificate of n2 expires in 10 minutes", "the CA of n1, n2 expires in 10 days"));
+  ClusterStatus cluster = with_clocks({0});
+  cluster.members[0].certificate_left_s = 100;
+  cluster.members[0].authority_left_s = -1;
+  EXPECT_THAT(problems_of(cluster), ElementsAre("the CA of n1 has expired"));
+  EXPECT_THAT(json_of(cluster), HasSubstr(R"("certificate_expires_in_s":-1)"));
+}
+
+TEST(Verdict, DeadLinkAndFailingReplicationAreWarnings) {
+  const std::string link = R"(witan_datacenter_reachable{datacenter="west"} )";
+  EXPECT_THAT(warnings_with({link + "0", link + "1", link + "0"}), ElementsAre(HasSubstr("west is down at n1, n3;")));
+  const auto fails = ElementsAre(HasSubstr("the replication from the primary datacenter fails"));
+  EXPECT_THAT(warnings_with({"witan_datacenter_replication_failing 1"}), fails);
+  EXPECT_THAT(warnings_with({"witan_datacenter_replication_age_seconds 21"}), fails);
+  EXPECT_THAT(warnings_with({"witan_datacenter_replication_age_seconds 6"}), IsEmpty());
 }
 
 TEST(Verdict, LostQuorumNamesTheMembersToStart) {

@@ -87,11 +87,14 @@ std::vector<Sample> samples_of(std::string_view page, std::string_view name) {
   return samples;
 }
 
-std::optional<int64_t> certificate_left_s(const MetricsAnswer& answer) {
+enum class Certified : uint8_t { Member, Authority };
+
+std::optional<int64_t> certificate_left_s(const MetricsAnswer& answer, Certified wanted) {
   std::optional<int64_t> least;
   for (const Sample& end : samples_of(answer.text, "witan_certificate_expiry_seconds")) {
+    const Certified kind = end.label("kind") == "authority" ? Certified::Authority : Certified::Member;
     const int64_t left_s = static_cast<int64_t>(end.value) - answer.asked.ms / 1000;
-    if (end.value > 0) least = std::min(least.value_or(INT64_MAX), left_s);
+    if (end.value > 0 && kind == wanted) least = std::min(least.value_or(INT64_MAX), left_s);
   }
   return least;
 }
@@ -132,6 +135,21 @@ std::vector<PrefixUsage> prefixes_in(std::string_view page) {
   return prefixes;
 }
 
+std::vector<std::string> unreached_datacenters(std::string_view page) {
+  std::vector<std::string> names;
+  for (const Sample& link : samples_of(page, "witan_datacenter_reachable")) {
+    if (link.value == 0) names.push_back(link.label("datacenter"));
+  }
+  return names;
+}
+
+// The age also reveals a round that hangs, and the failures of earlier releases, which report only the age.
+bool replication_fails(std::string_view page) {
+  constexpr double kLateSeconds = 20;  // a round ends at least every 5 s
+  return metric(page, "witan_datacenter_replication_failing") == 1 ||
+         metric(page, "witan_datacenter_replication_age_seconds").value_or(0) > kLateSeconds;
+}
+
 // A port on loopback is a risk only under access control, because otherwise the client ports are just as open.
 std::string_view unprotected_peer_port(std::string_view page) {
   const auto port_within = [page](std::string_view reach) {
@@ -153,7 +171,13 @@ void read_metrics(const MetricsAnswer& answer, MemberStatus& status) {
   status.access_trial = metric(answer.text, "witan_access_trial") == 1;
   status.unprotected_peer_port = unprotected_peer_port(answer.text);
   status.clock_ms = clock_difference_ms(answer);
-  status.certificate_left_s = certificate_left_s(answer);
+  status.certificate_left_s = certificate_left_s(answer, Certified::Member);
+  status.authority_left_s = certificate_left_s(answer, Certified::Authority);
+  for (const Sample& file : samples_of(answer.text, "witan_cluster_file_info")) {
+    status.trust = Trust{file.label("oldest"), file.label("newest"), file.label("signer")};
+  }
+  status.unreached_datacenters = unreached_datacenters(answer.text);
+  status.replication_fails = replication_fails(answer.text);
   status.spare = metric(answer.text, "witan_member_is_spare") == 1;
   status.durable = whole_metric(answer.text, "witan_disk_durable_index");
   status.disk_free = whole_metric(answer.text, "witan_disk_free_bytes");
