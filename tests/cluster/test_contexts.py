@@ -1,6 +1,7 @@
 """Contexts, the variables for connections, and the files of `witan init`."""
 
 import json
+import re
 import subprocess
 
 import pytest
@@ -90,6 +91,45 @@ def test_damaged_and_swapped_files_are_refused(at_home, tmp_path):
     context.write_text(context.read_text()[:300])
     assert "cannot use the context" in at_home("delete --prefix /", 2)
     assert "cannot use the context" in at_home("context list")
+
+
+def test_operators_context_follows_the_seeds_and_keeps_edits(at_home, tmp_path):
+    at_home("init cluster.secret --seeds a,b,fd00::1 --name prod")
+    file, context = tmp_path / "cluster.secret", tmp_path / ".config/witan/prod.context"
+
+    def edit(path, field, value):
+        path.write_text(re.sub(f"(?m)^{field} = .*", f'{field} = "{value}"', path.read_text()))
+
+    def after_seeds(seeds):
+        edit(file, "seeds", seeds)
+        said = at_home("cluster context cluster.secret")
+        return json.loads(at_home("context show --json")) | {"said": said}
+
+    context.write_text(re.sub("#.*\n", "", context.read_text()))  # as 0.4.0 wrote it
+    assert after_seeds("a,c,fd00::1")["zookeeper"] == "[fd00::1]:2181,a:2181,c:2181"
+    assert after_seeds("d,e")["endpoints"] == "https://d:2379,https://e:2379"
+
+    edit(context, "endpoints", "https://proxy:443, https://e:12379, https://d:12379")
+    edit(context, "zookeeper", "d:2181")
+    edit(context, "consul", "https://proxy:8500")
+    context.write_text("# ask Ann\n" + context.read_text().replace("\nend\n", '\ntimeout = "9s"\nend\n'))
+    at_home("cluster trust cluster.secret prod")
+    now = after_seeds("e,f")
+    assert now["endpoints"] == "https://proxy:443,https://e:12379,https://f:12379"
+    assert (now["zookeeper"], now["consul"], now["timeout"]) == ("d:2181", "https://proxy:8500", "9s")
+    assert 'kept zookeeper = "d:2181"' in now["said"] and "# ask Ann" in context.read_text()
+
+
+def test_damaged_context_is_named_and_never_overwritten(at_home, tmp_path):
+    at_home("init cluster.secret --seeds localhost")
+    context = tmp_path / ".config/witan/localhost.context"
+    damaged = context.read_text().replace("consul =", "counsel =")
+    context.write_text(damaged)
+    assert "line 4" in at_home("cluster context cluster.secret", 1)
+    assert "line 4" in at_home("cluster trust cluster.secret localhost --force", 1)
+    step = json.loads(at_home("cluster rotate cluster.secret add --json"))
+    assert not step["context_changed"] and "line 4" in step["next"][0]
+    assert context.read_text() == damaged
 
 
 def test_root_without_a_password_gets_a_warning_whose_advice_works(at_home, tmp_path):

@@ -11,13 +11,14 @@
 #include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
+#include "client/connection/error_kind.h"
 #include "client/library/access.h"
 #include "client/library/context_options.h"
 #include "client/library/engine.h"
 #include "foundation/base/printable.h"
 #include "foundation/base/text.h"
-#include "foundation/env/tls_rejection.h"
 #include "program/cli/actions.h"
+#include "program/cli/connection_advice.h"
 #include "program/cli/terminal.h"
 #include "witan/troubles.h"
 
@@ -25,29 +26,29 @@ namespace witan::cli {
 namespace {
 
 std::string how_to_connect(const Connection& connection) {
-  if (connection.context) {
-    return printable_lines(fmt::format("\nThe context {} names {}. `witan context list` shows the other contexts.",
-                                       connection.context->name, connection.endpoints));
-  }
+  if (connection.context) return advice_for_silence(connection);
   const std::string question = fmt::format(
       "\nIs a server for etcd clients running at {}? --endpoints names other members", connection.endpoints);
-  return question + (connection.uses_tls() ? ", and --cacert, --cert and --key the files with certificates."
-                                           : " (https://HOST:PORT with TLS), and `witan status` shows their state.");
+  return question +
+         (connection.uses_tls() ? ", and --cacert, --cert and --key the files with certificates."
+                                : " (https://HOST:PORT with TLS), and `witan status` shows their state.") +
+         advice_for_silence(connection);
 }
 
 constexpr const char* kHowToLogIn = "\n--user NAME:PASSWORD names a user of the cluster.";
 
 std::string advice_for(const Connection& connection, const Error& error) {
   if (error.message.contains("s3://")) return {};  // the cluster is not the cause
-  if (error.message.ends_with("user name is empty")) return kHowToLogIn;
-  if (error.message.ends_with("invalid auth token")) return "\n`witan auth login` prints a new token.";
-  if (error.message.ends_with("permission denied")) {
+  std::string refusal = advice_for_refusal(connection, error);
+  if (client::error_kind(error) == client::ErrorKind::PermissionDenied ||
+      error.message.ends_with("permission denied")) {
     const std::string_view log_in = connection.options.user.empty() ? kHowToLogIn : "";
-    return fmt::format("{}\n`witan auth check` explains the rights of a user, and `witan auth role grant` adds rights.",
-                       log_in);
+    return fmt::format(
+        "{}{}\n`witan auth check` explains the rights of a user, and `witan auth role grant` adds rights.", refusal,
+        log_in);
   }
+  if (!refusal.empty()) return refusal;
   if (error.message.contains("`witan quota list`") || error.message.contains("held after a restore")) return {};
-  if (env::is_tls_rejection(error.message)) return "\n--cacert, --cert and --key name the files with certificates.";
   switch (error.code) {
     case Code::Unavailable:
       return how_to_connect(connection) + "\nMembers also cannot answer while most of the cluster is down.";

@@ -11,6 +11,7 @@
 #include "foundation/wire/json.h"
 #include "program/cli/access/acl_commands.h"
 #include "program/cli/access/tls_commands.h"
+#include "program/cli/connection_advice.h"
 #include "program/cli/consul_actions.h"
 #include "program/cli/consul_flags.h"
 #include "program/cli/mesh/actions.h"
@@ -209,7 +210,12 @@ Result<int> run_consul_action(const ConsulCommand& command, std::span<const std:
   }
   if (offline) return command.action({}, flags);
   const ConsulClient client = TRY(in_context("Error connecting to Consul agent", read_consul_client(flags)));
-  return command.action != nullptr ? command.action(client, flags) : command.with_files(client, flags, read);
+  Result<int> code =
+      command.action != nullptr ? command.action(client, flags) : command.with_files(client, flags, read);
+  if (code) return code;
+  print_error(code.error().message);
+  print_advice(advice_for_consul(flags, client, code.error()));
+  return 1;
 }
 
 int print_consul_usage(std::span<const std::string> words) {

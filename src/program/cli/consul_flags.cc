@@ -11,6 +11,7 @@
 
 #include "client/library/client_config.h"
 #include "foundation/os/input_file.h"
+#include "program/cli/connection_advice.h"
 #include "program/cli/status.h"
 #include "program/cli/terminal.h"
 
@@ -29,10 +30,13 @@ Result<bool> tls_switch(const char* name, bool fallback) {
 }
 
 // The order of Consul 1.21: flags before variables, and a file before a value.
+std::string consul_token_file(const GoFlags& flags) {
+  return flags.text("token-file", flags.text("token").empty() ? consul_variable("CONSUL_HTTP_TOKEN_FILE") : "");
+}
+
 Result<std::string> read_consul_token(const GoFlags& flags) {
-  const bool has_flag = !flags.text("token").empty();
-  const std::string file = flags.text("token-file", has_flag ? "" : consul_variable("CONSUL_HTTP_TOKEN_FILE"));
-  if (file.empty()) return has_flag ? flags.text("token") : consul_variable("CONSUL_HTTP_TOKEN");
+  const std::string file = consul_token_file(flags);
+  if (file.empty()) return flags.text("token").empty() ? consul_variable("CONSUL_HTTP_TOKEN") : flags.text("token");
   Result<std::string> text = os::read_whole_file(file, 1);
   if (text) text = os::normalize_text(*text);
   if (!text) return fail(Code::Invalid, fmt::format("Error loading token file {}: {}", file, text.error().message));
@@ -64,7 +68,18 @@ Result<std::string> consul_context_of(const GoFlags& flags, const os::Contexts& 
   return names_address ? std::string() : contexts.selected();
 }
 
-Result<ConsulClient> read_client_of_context(const GoFlags& flags, os::Context context) {
+// The flag -context overrides all variables. Empty: the context's own credentials count.
+Result<std::string> token_beside_context(const GoFlags& flags) {
+  const bool reads_variables = flags.text("context").empty();
+  if (!reads_variables && flags.text("token").empty() && flags.text("token-file").empty()) return "";
+  std::string token = TRY(read_consul_token(flags));
+  if (token.empty() && reads_variables) token = consul_variable("WITAN_TOKEN");
+  if (!token.empty() || consul_token_file(flags).empty()) return token;
+  // The context may have far more rights than the lost token.
+  return fail(Code::Invalid, fmt::format("the token file {} is empty: copy the token again", consul_token_file(flags)));
+}
+
+Result<Connection> consul_connection_of(const GoFlags& flags, os::Context context, const std::string& token) {
   context.text.fields["consul"] = flags.text("http-addr", context.text.get("consul"));
   Connection connection = TRY(connection_of(context));
   // The flag -context overrides all variables.
@@ -73,9 +88,6 @@ Result<ConsulClient> read_client_of_context(const GoFlags& flags, os::Context co
   const auto flag_or = [&](const char* flag, const char* of_consul, const char* of_witan) {
     return flags.text(flag, variable(of_consul).empty() ? variable(of_witan) : variable(of_consul));
   };
-  const bool has_token_flag = !flags.text("token", flags.text("token-file")).empty();
-  std::string token = TRY(reads_variables || has_token_flag ? read_consul_token(flags) : std::string());
-  if (token.empty()) token = variable("WITAN_TOKEN");
   ClientOptions given{.cacert = flags.text("ca-path", flag_or("ca-file", "CONSUL_CACERT", "WITAN_CACERT")),
                       .cert = flag_or("client-cert", "CONSUL_CLIENT_CERT", "WITAN_CERT"),
                       .key = flag_or("client-key", "CONSUL_CLIENT_KEY", "WITAN_KEY"),
@@ -83,6 +95,12 @@ Result<ConsulClient> read_client_of_context(const GoFlags& flags, os::Context co
   if (!given.user.empty() && !given.user.contains(':')) given.user += ':' + variable("WITAN_PASSWORD");
   if (!given.cacert.empty()) connection.options.cacert = given.cacert;
   if (!token.empty() || !given.cert.empty() || !given.user.empty()) connection.replace_credentials(given, token);
+  return connection;
+}
+
+Result<ConsulClient> read_client_of_context(const GoFlags& flags, const os::Context& context) {
+  const std::string token = TRY(token_beside_context(flags));
+  const Connection connection = TRY(consul_connection_of(flags, context, token));
   ConsulClient client = TRY(consul_client_of(connection));
   client.datacenter = flags.text("datacenter");
   client.stale = flags.is_on("stale");
@@ -109,6 +127,20 @@ Result<ConsulClient> consul_client_of(const Connection& connection) {
   const os::TlsClient tls = TRY(os::TlsClient::load_for_grpc(etcd.certificates));
   client.token = TRY(token_for_status(etcd.endpoints, tls, connection.options.user));
   return client;
+}
+
+std::string advice_for_consul(const GoFlags& flags, const ConsulClient& client, const Error& error) {
+  constexpr ConnectionWords kWords{"-context", "-http-addr, CONSUL_HTTP_ADDR or WITAN_ENDPOINTS",
+                                   "-ca-file, -client-cert and -client-key", "-token"};
+  const os::Contexts contexts = os::Contexts::of_process();
+  Connection connection{.token = client.token};
+  if (const Result<os::Context> context = contexts.read(consul_context_of(flags, contexts).value_or(""))) {
+    // The token file is not read again, because the file may be a pipe.
+    const std::string given = client.token == context->text.get("token") ? "" : client.token;
+    connection = consul_connection_of(flags, *context, given).value_or(connection);
+  }
+  std::string refusal = advice_for_refusal(connection, error, kWords);
+  return refusal.empty() && error.code == Code::Unknown ? advice_for_silence(connection, kWords) : refusal;
 }
 
 Result<ConsulClient> read_consul_client(const GoFlags& flags) {

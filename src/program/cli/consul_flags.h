@@ -1,6 +1,7 @@
 // The flags and variables with which the commands of `consul` reach a server.
 #pragma once
 
+#include <string>
 #include <string_view>
 
 #include "foundation/http/consul_client.h"
@@ -18,6 +19,8 @@ inline constexpr std::string_view kConsulClientFlags =
 
 // Reads these flags, and the variables CONSUL_* that stand for them. Error: Invalid.
 Result<ConsulClient> read_consul_client(const GoFlags& flags);
+// Returns the advice of connection_advice.h for an error of the `client` that was read from `flags`.
+std::string advice_for_consul(const GoFlags& flags, const ConsulClient& client, const Error& error);
 // Reaches Consul's API at the addresses of `connection.context`, with the credentials of `connection`.
 Result<ConsulClient> consul_client_of(const Connection& connection);
 

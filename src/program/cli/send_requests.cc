@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "foundation/env/tls_rejection.h"
 #include "foundation/os/boot_time.h"
 #include "foundation/os/loop.h"
 #include "foundation/os/network.h"
@@ -25,7 +26,11 @@ class ServerConnection final : private env::ConnectionHandler {
     reply_.received.resize(requests_.size());
     for (const ServerRequest& request : requests_) {
       if (request.http) {
-        streams_.push_back(client_.start(request.path, {{":method", "GET"}, {"content-type", "text/plain"}}));
+        wire::GrpcClientConnection::Headers headers = request.headers;
+        headers.emplace_back(":method", request.message.empty() ? "GET" : "POST");
+        headers.emplace_back("content-type", request.message.empty() ? "text/plain" : "application/json");
+        streams_.push_back(client_.start(request.path, headers));
+        if (!request.message.empty()) client_.send_raw(streams_.back(), request.message);
         client_.half_close(streams_.back());
       } else {
         streams_.push_back(client_.call(request.path, request.message, request.headers));
@@ -46,7 +51,7 @@ class ServerConnection final : private env::ConnectionHandler {
   void on_bytes(std::string_view bytes) override {
     if (done_) return;
     if (bytes.starts_with("HTTP/1.0 400") && bytes.contains("needs TLS")) {
-      return end("the port needs TLS: use https://, and --cacert, --cert and --key");
+      return end(env::tls_rejection("the port needs TLS", "use a context, or https://"));
     }
     if (!client_.on_bytes(bytes)) return end("the server does not use gRPC");
     flush();

@@ -16,10 +16,10 @@
 namespace witan::cli {
 
 struct ServerRequest {
-  std::string path;                               // "/etcdserverpb.Maintenance/Status"
-  std::string message;                            // the encoded protobuf message
-  bool http = false;                              // a plain HTTP GET instead of a gRPC call
-  wire::GrpcClientConnection::Headers headers{};  // of a gRPC call
+  std::string path;     // "/etcdserverpb.Maintenance/Status"
+  std::string message;  // the encoded protobuf message, or JSON
+  bool http = false;    // instead of gRPC: a GET, or a POST of `message`
+  wire::GrpcClientConnection::Headers headers{};
 };
 
 // The answers of one server. Times are those of this machine's clock.

@@ -74,6 +74,7 @@ struct CommandFamily {
 
 CommandFamily services_command();
 CommandFamily list_commands();
+CommandFamily session_commands();
 CommandFamily register_command();
 CommandFamily init_command();
 CommandFamily cluster_commands();

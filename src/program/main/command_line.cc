@@ -540,6 +540,7 @@ Invocation show_status(const StatusArguments& arguments, const config::ConfigSou
   if (files.certificate.empty() != files.key.empty())
     return usage_error(files.key.empty() ? "--cert requires --key" : "--key requires --cert");
   ShowStatus out{.endpoints = {}, .json = arguments.json, .user = connection->options.user, .token = connection->token};
+  out.connection = *connection;
   if (!out.user.empty() && !out.user.contains(':')) return usage_error("--user: expected NAME:PASSWORD");
   std::string_view rest = connection->endpoints;
   while (!rest.empty()) {

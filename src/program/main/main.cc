@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "foundation/env/tls_rejection.h"
 #include "foundation/os/cluster_key.h"
 #include "foundation/os/disk.h"
 #include "foundation/os/input_file.h"
@@ -20,6 +21,7 @@
 #include "foundation/os/programs/executable.h"
 #include "foundation/os/programs/watchdog.h"
 #include "program/cli/client_command.h"
+#include "program/cli/connection_advice.h"
 #include "program/cli/status.h"
 #include "program/cli/terminal.h"
 #include "program/main/check_command.h"
@@ -96,19 +98,31 @@ int make_certificates(CertCommand command) {
   return print_report(run_cert(command));
 }
 
+int print_refusal(const ShowStatus& options, const Error& error) {
+  const int exit_code = print_failure(error);
+  cli::print_advice(cli::advice_for_refusal(options.connection, error));
+  return exit_code;
+}
+
 int show_status(const ShowStatus& options) {
   const Result<os::TlsClient> tls = os::TlsClient::load_for_grpc(options.certificates);
   if (!tls) return print_failure(tls.error());
   const Result<std::string> token =
       options.user.empty() ? options.token : cli::token_for_status(options.endpoints, *tls, options.user);
-  if (!token) return print_failure(token.error());
-  const cli::ClusterStatus cluster = cli::query_cluster(options.endpoints, *tls, *token);
-  const auto refusing = std::ranges::find_if(cluster.members, &cli::MemberStatus::refuses_caller);
+  if (!token) return print_refusal(options, token.error());
+  cli::ClusterStatus cluster = cli::query_cluster(options.endpoints, *tls, *token);
+  for (cli::MemberStatus& member : cluster.members) member.fails_tls = env::is_tls_rejection(member.error);
+  // A cluster that refuses this caller may serve all others, so the text has no verdict.
+  const auto refusing =
+      std::ranges::find_if(cluster.members, [](const auto& one) { return one.refuses_caller || one.fails_tls; });
   if (cluster.id == 0 && refusing != cluster.members.end()) {
-    return print_failure(
-        {Code::Refused, fmt::format("{} refuses the request: {}", refusing->address, refusing->error)});
+    if (options.json && refusing->fails_tls) cli::print_output(health::json_of(cluster));  // for released scripts
+    const std::string_view what = refusing->fails_tls ? "cannot be asked" : "refuses the request";
+    return print_refusal(options, {Code::Refused, fmt::format("{} {}: {}", refusing->address, what, refusing->error)});
   }
   cli::print_output(options.json ? health::json_of(cluster) : cli::text_of(cluster));
+  std::fflush(stdout);
+  if (cluster.id == 0 && !options.json) cli::print_advice(cli::advice_for_silence(options.connection));
   return static_cast<int>(health::condition_of(cluster));
 }
 

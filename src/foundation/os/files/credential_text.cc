@@ -40,7 +40,7 @@ class CredentialReader {
  private:
   Error error(std::string_view what) const { return {Code::Invalid, fmt::format("line {}: {}", number_, what)}; }
 
-  // Skips blank lines and comments. Empty at the end of the text.
+  // Skips blank lines, and collects comments. Empty at the end of the text.
   std::string_view next_line() {
     while (!rest_.empty()) {
       const std::string_view whole = rest_.substr(0, rest_.find('\n'));
@@ -48,6 +48,7 @@ class CredentialReader {
       ++number_;
       const std::string_view line = witan::trimmed(whole);
       if (!line.empty() && !line.starts_with('#')) return line;
+      if (!line.empty()) out_.comments.emplace_back(line);
     }
     return {};
   }
@@ -111,6 +112,7 @@ Result<std::string> format_credential_text(const CredentialText& text, const Cre
     if (has_control_character(value)) return fail(Code::Invalid, fmt::format("{} has a control character", name));
     if (!value.empty()) out += fmt::format("{} = \"{}\"\n", name, value);
   }
+  for (const std::string& comment : text.comments) out += comment + '\n';
   for (const std::string& block : text.certificates) out += block;
   for (const std::string& block : text.keys) out += block;
   return out.append(kCredentialsEnd) + '\n';

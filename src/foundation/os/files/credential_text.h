@@ -24,6 +24,7 @@ struct CredentialText {
   std::map<std::string, std::string, std::less<>> fields;
   std::vector<std::string> certificates;  // each is one block of PEM
   std::vector<std::string> keys;
+  std::vector<std::string> comments{};  // lines with their `#`; they are written after the fields
 
   friend bool operator==(const CredentialText&, const CredentialText&) = default;
 };

@@ -143,8 +143,9 @@ Result<std::string> save_backup(const Client& client, const Arguments& arguments
     out.open('{').field("file", path).field("format", is_etcd ? "etcd" : "witan").field("bytes", download.bytes);
     return out.field("revision", download.revision).close('}').take() + '\n';
   }
-  return fmt::format("saved {}: {} bytes, with all changes up to revision {}; `witan {}` reads it\n", printable(path),
-                     download.bytes, download.revision, is_etcd ? "import etcd" : "restore");
+  return fmt::format(
+      "saved {}: {} bytes, with all changes up to revision {}; `witan serve --restore-from` or `witan {}` reads it\n",
+      printable(path), download.bytes, download.revision, is_etcd ? "import etcd" : "restore");
 }
 
 // A download needs room beside `output`.

@@ -1,3 +1,3 @@
-witan_part(SOURCES key_scan.cc list_commands.cc
+witan_part(SOURCES key_scan.cc list_commands.cc session_commands.cc
            HEADERS key_scan.h
            DEPS client/connection services/discovery services/inventory)

@@ -247,6 +247,7 @@ constexpr std::string_view kHelp = R"(Examples:
 
 Of a placement, UNAVAILABLE counts partitions, and SERVING, MISSING and FAILED count replicas.
 Of a lock, CLIENTS counts holders and waiters, and HOLDER is the lease or session of the oldest client.
+`witan session end HOLDER` frees the lock.
 )";
 
 template <Result<Rows> (*Read)(const Client&, const std::string&)>

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include "foundation/wire/json.h"
+#include "program/cli/connection_advice.h"
 #include "program/cli/mesh/actions.h"
 #include "program/cli/terminal.h"
 #include "services/mesh/intentions.h"
@@ -71,6 +72,7 @@ Result<int> consul_intention_check(const ConsulClient& client, const GoFlags& fl
   const Result<ConsulAnswer> answer = url ? client.call("GET", *url) : url.error();
   if (!answer) {
     print_error("Error checking the connection: " + answer.error().message);
+    print_advice(advice_for_consul(flags, client, answer.error()));
     return 2;
   }
   const bool allowed = wire::JsonDocument(answer->body).root()["Allowed"].flag();

@@ -6,6 +6,7 @@
 
 #include "foundation/base/json.h"
 #include "foundation/wire/json.h"
+#include "program/cli/connection_advice.h"
 #include "program/cli/operators/actions.h"
 
 namespace witan::cli {
@@ -52,6 +53,7 @@ Result<int> consul_join(const ConsulClient& client, const GoFlags& flags) {
       ++joined;
     } else {
       print_error(fmt::format("Error joining address '{}': {}", address, answer.error().message));
+      print_advice(advice_for_consul(flags, client, answer.error()));
     }
   }
   if (joined == 0) return fail(Code::Refused, "Failed to join any nodes.");

@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "foundation/wire/json.h"
+#include "program/cli/connection_advice.h"
 #include "program/cli/operators/actions.h"
 #include "program/cli/terminal.h"
 #include "program/cli/until_signal.h"
@@ -37,7 +38,7 @@ Result<watches::Watch> watch_of_flags(const GoFlags& flags) {
 }
 
 // Returns when the handler has failed, or after a stop.
-Result<> run_watch_command(const watches::Watch& watch, const ConsulClient& client) {
+Result<> run_watch_command(const watches::Watch& watch, const ConsulClient& client, const GoFlags& flags) {
   Result<> outcome;
   const auto on_update = [&](const watches::WatchUpdate& update) {
     os::Job job = watches::watch_job(watch, update, client.stop);
@@ -50,8 +51,10 @@ Result<> run_watch_command(const watches::Watch& watch, const ConsulClient& clie
     }
     return outcome.has_value();
   };
-  watches::follow_watch(watch, client, on_update,
-                        [](const Error& error) { print_error("Watch errored, and is repeated: " + error.message); });
+  watches::follow_watch(watch, client, on_update, [&](const Error& error) {
+    print_error("Watch errored, and is repeated: " + error.message);
+    print_advice(advice_for_consul(flags, client, error));
+  });
   return in_context("Error executing handler", outcome);
 }
 
@@ -70,7 +73,7 @@ Result<int> consul_watch(const ConsulClient& client, const GoFlags& flags) {
   std::stop_source stop;
   ConsulClient stoppable = client;
   stoppable.stop = stop.get_token();
-  const auto work = [&] { return run_watch_command(watch, stoppable); };
+  const auto work = [&] { return run_watch_command(watch, stoppable, flags); };
   TRY(run_with_signals(signals, work, [&](int /*signal*/) { stop.request_stop(); }));
   return 0;
 }

@@ -1,7 +1,6 @@
 // `witan init` and `witan cluster`: the commands that make and change a cluster file.
 #include <algorithm>
 #include <cstdint>
-#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -18,6 +17,7 @@
 #include "foundation/os/input_file.h"
 #include "foundation/os/machine.h"
 #include "foundation/wire/json_object.h"
+#include "program/cli/seed_addresses.h"
 #include "program/cli/setup/setup_report.h"
 #include "program/settings/cluster_file.h"
 
@@ -40,10 +40,10 @@ Result<os::CertifiedKey> new_cluster_authority() {
                               nullptr);
 }
 
-std::string seeds_at_port(const ClusterFile& file, std::string_view scheme, uint16_t port) {
-  std::set<std::string> urls;
-  for (const env::Address& seed : file.seeds) urls.insert(std::string(scheme) + env::Address{seed.host, port}.text());
-  return fmt::format("{}", fmt::join(urls, ","));
+using Notes = std::vector<std::string>;
+
+std::string lines_of_notes(const Notes& notes) {
+  return notes.empty() ? "" : fmt::format("{}\n", fmt::join(notes, "\n"));
 }
 
 bool trusts_cluster(const os::Context& context, const ClusterFile& file) {
@@ -51,34 +51,39 @@ bool trusts_cluster(const os::Context& context, const ClusterFile& file) {
   return std::ranges::find_first_of(trusted, context.authorities()) != trusted.end();
 }
 
-// Gives the context a new certificate of root. An existing context keeps its fields, which the operator may have
-// edited.
-Result<> write_operator_context(const os::Contexts& contexts, const std::string& name, const ClusterFile& file) {
+// Errors: NotFound; Exists, for a context that must not be overwritten.
+Result<os::CredentialText> read_operator_context(const os::Contexts& contexts, const std::string& name,
+                                                 const ClusterFile& file) {
+  const std::string path = TRY(contexts.path_of(name));
+  const Result<os::Context> old = contexts.read(name);
+  if (old && trusts_cluster(*old, file) && !old->text.keys.empty()) return old->text;
+  if (!old && old.error().code == Code::NotFound) return old.error();
+  if (!old) return fail(Code::Exists, old.error().message + "; correct or delete that file");
+  return fail(Code::Exists, fmt::format("the context {} is not the operator's context of this cluster, or has missed a "
+                                        "whole rotation: choose another --name, or delete {}",
+                                        name, path));
+}
+
+// Gives the context a new certificate of root, and the present seeds. Returns the notes of follow_seeds().
+Result<Notes> write_operator_context(const os::Contexts& contexts, const std::string& name, const ClusterFile& file) {
+  const Result<os::CredentialText> old = read_operator_context(contexts, name, file);
+  if (!old && old.error().code != Code::NotFound) return old.error();
   const os::Validity valid = TRY(os::validity_of_authority(file.signer()));
   const os::CertifiedKey root =
       TRY(os::make_certificate({.name = "root", .begin = valid.begin, .end = valid.end}, &file.signer()));
-  os::CredentialText text{.fields = {{"endpoints", seeds_at_port(file, "https://", 2379)},
-                                     {"zookeeper", seeds_at_port(file, "", 2181)},
-                                     {"consul", seeds_at_port(file, "https://", 8500)}},
-                          .certificates = file.trusted_certificates(),
-                          .keys = {root.key}};
+  os::CredentialText text = old.value_or(os::CredentialText());
+  text.keys = {root.key};
+  text.certificates = file.trusted_certificates();
   text.certificates.insert(text.certificates.begin(), root.certificate);
-  const Result<os::Context> old = contexts.read(name);
-  if (old ? !trusts_cluster(*old, file) || old->text.keys.empty() : old.error().code != Code::NotFound) {
-    const std::string path = TRY(contexts.path_of(name));
-    return fail(
-        Code::Exists,
-        fmt::format("the context {} is not the operator's context of this cluster: choose another --name, or delete {}",
-                    name, path));
-  }
-  if (old) text.fields = old->text.fields;
-  return contexts.write(name, text);
+  Notes notes = follow_seeds(text, file.seeds);
+  TRY(contexts.write(name, text));
+  return notes;
 }
 
 Result<SetupReport> add_operator_context(const os::Contexts& contexts, const std::string& name,
                                          const ClusterFile& file) {
   std::string selected = TRY(contexts.selected());
-  TRY(write_operator_context(contexts, name, file));
+  const Notes notes = TRY(write_operator_context(contexts, name, file));
   if (selected.empty()) {
     TRY(contexts.select(name));
     selected = name;
@@ -86,8 +91,9 @@ Result<SetupReport> add_operator_context(const os::Contexts& contexts, const std
   const std::string choice = selected == name
                                  ? "and selected it"
                                  : fmt::format("but {} stays selected: run `witan context use {}`", selected, name);
-  return SetupReport{fmt::format("wrote the context {} for the user root, {}\n", name, choice),
-                     wire::JsonObject().field("context", name).field("selected", selected == name).line()};
+  return SetupReport{
+      fmt::format("wrote the context {} for the user root, {}\n{}", name, choice, lines_of_notes(notes)),
+      wire::JsonObject().field("context", name).field("selected", selected == name).optional("notes", notes).line()};
 }
 
 Result<std::vector<std::string>> keys_of_adopted_cluster(const std::string& path) {
@@ -175,6 +181,32 @@ Result<> rotate_secrets(ClusterFile& file, const std::string& step) {
   return {};
 }
 
+// All that must happen after `step`, in order.
+Notes tasks_after(std::string_view step, const std::string& path) {
+  Notes tasks = {"copy the file to each member, and restart one after the other"};
+  if (step == "switch") {
+    tasks.push_back(fmt::format(
+        "run `witan cluster context {}` wherever else the operator's context is used, also for an archiver", path));
+    tasks.push_back(
+        fmt::format("replace each client certificate with one from `witan grant NAME --certificate {}`", path));
+  } else {
+    tasks.push_back(fmt::format(
+        "update each context with `witan cluster trust {} CONTEXT`, and restart the programs that do not reload it",
+        path));
+    tasks.push_back(fmt::format("give the output of `witan cluster trust {}` to all other clients", path));
+    tasks.emplace_back("put that output into the --link-ca-file of all members of each linked datacenter");
+  }
+  if (step == "drop") {
+    tasks.emplace_back("check that `witan status` no longer warns of the rotation");
+    tasks.emplace_back(
+        "if the old file was stolen, renew all passwords and tokens, as with `witan grant NAME --renew`");
+  } else {
+    tasks.push_back(fmt::format("when `witan status` names it as the next step, run `witan cluster rotate {} {}`", path,
+                                step == "add" ? "switch" : "drop"));
+  }
+  return tasks;
+}
+
 Result<SetupReport> rotate_cluster(const os::Contexts& contexts, const Arguments& arguments) {
   const std::string path = arguments.text("FILE");
   const std::string step = arguments.text("STEP");
@@ -182,16 +214,21 @@ Result<SetupReport> rotate_cluster(const os::Contexts& contexts, const Arguments
   TRY(rotate_secrets(file, step));
   const std::string bytes = TRY(config::format_cluster_file(file));
   TRY(os::replace_file(path, bytes, 0600));
-  std::string text = fmt::format("changed {}\n", path);
-  const Result<os::Context> own = contexts.read(file.name);
-  const bool has_context = own && trusts_cluster(*own, file);
-  if (has_context) {
-    TRY(write_operator_context(contexts, file.name, file));
-    text += fmt::format("changed the context {}\n", file.name);
+  // The step is taken now, so a context that cannot follow must not make the step look failed.
+  const bool has_context = std::ranges::count(contexts.names(), file.name) > 0;
+  const Result<Notes> notes = has_context ? write_operator_context(contexts, file.name, file) : Notes();
+  const bool context_changed = has_context && notes.has_value();
+  Notes tasks = tasks_after(step, path);
+  if (!notes) {
+    tasks.insert(tasks.begin(), fmt::format("run `witan cluster context {}`, because your context is unchanged: {}",
+                                            path, notes.error().message));
   }
-  text += "next: copy the file to each member, and restart one after the other\n";
-  if (step != "switch") text += "then: give all clients the authorities of this file, with `witan cluster trust`\n";
-  return SetupReport{text, wire::JsonObject().field("step", step).field("context_changed", has_context).line()};
+  std::string text = fmt::format("changed {}\n", path);
+  if (context_changed) text += fmt::format("changed the context {}\n{}", file.name, lines_of_notes(*notes));
+  text += fmt::format("next: {}\n", fmt::join(tasks, "\nthen: "));
+  wire::JsonObject json;
+  json.field("step", step).field("context_changed", context_changed).optional("notes", notes.value_or(Notes()));
+  return SetupReport{text, json.field("next", tasks).line()};
 }
 
 Result<SetupReport> trust_cluster(const os::Contexts& contexts, const Arguments& arguments) {
@@ -202,14 +239,19 @@ Result<SetupReport> trust_cluster(const os::Contexts& contexts, const Arguments&
                        wire::JsonObject().field("authorities", trusted).line()};
   os::Context context = TRY(contexts.read(arguments.text("CONTEXT")));
   if (!trusts_cluster(context, file) && !arguments.has("--force")) {
-    return fail(Code::Refused, fmt::format("{} trusts no authority of this file: it is for another cluster, or has "
-                                           "missed a whole change and needs --force",
-                                           context.path));
+    return fail(Code::Refused,
+                fmt::format("{} trusts no authority of this file: it is damaged or for another cluster, or has "
+                            "missed a whole change and needs --force",
+                            context.path));
   }
   context.text.certificates.resize(context.text.keys.size());
   context.text.certificates.insert(context.text.certificates.end(), trusted.begin(), trusted.end());
   const std::string bytes = TRY(os::format_context(context.text));
   TRY(os::replace_file(context.path, bytes, 0600));
+  if (!context.text.get("cacert").empty()) {
+    print_error(fmt::format("witan: the context's field cacert overrides these CAs: also update {}",
+                            context.files().authorities));
+  }
   return SetupReport{fmt::format("changed {}\n", context.path), wire::JsonObject().bytes("file", context.path).line()};
 }
 
@@ -223,7 +265,7 @@ CommandFamily init_command() {
   using Kind = Parameter::Kind;
   constexpr std::string_view kSummary = "Create the file from which `witan serve --cluster` makes a secured cluster.";
   constexpr std::string_view kHelp = R"(Examples:
-  witan init cluster.secret --seeds witan.example.net --members 3
+  witan init cluster.secret --seeds witan.example.net --founders n1,n2,n3
   witan init cluster.secret --seeds 10.0.0.1,10.0.0.2,10.0.0.3 --adopt --cluster-key-file cluster.key
 
 The command never overwrites a file. It also writes the operator's context, and selects it unless one is selected.
@@ -252,7 +294,8 @@ CommandFamily cluster_commands() {
   witan cluster rotate cluster.secret switch    the new authority signs; all clients must trust it by now
   witan cluster rotate cluster.secret drop      the old key and the old authority end
 
-After each step, copy the file to the members, and restart one after the other.
+After each step, copy the file to the members, and restart one after the other. Each step prints what clients and
+linked datacenters need before the next one. `witan status` names the members that have missed a step.
 )";
   return {
       "cluster",
@@ -271,7 +314,8 @@ After each step, copy the file to the members, and restart one after the other.
         .run = run_on_files<trust_cluster>},
        {.name = "context",
         .summary = "Write the operator's context again, also on another machine",
-        .help = "  witan cluster context cluster.secret\n",
+        .help =
+            "  witan cluster context cluster.secret\n\nThe addresses follow corrected seeds. Your own edits stay.\n",
         .parameters = {kClusterFile, kContextName},
         .run = run_on_files<make_operator_context>}},
       false};

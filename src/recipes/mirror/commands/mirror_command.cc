@@ -16,6 +16,7 @@
 #include "foundation/os/tls_client.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
+#include "program/cli/connection_advice.h"
 #include "recipes/mirror/commands/mirror_report.h"
 #include "recipes/mirror/mirror.h"
 
@@ -154,17 +155,29 @@ Result<mirror::Findings> verify_copy(const ClientCommand& command, const Argumen
   return result;
 }
 
+int fail_mirror(const ClientCommand& command, const Arguments& arguments, std::string_view task, const Error& error) {
+  constexpr ConnectionWords kDestination{"--to-context", "--to", "--to-cacert, --to-cert and --to-key",
+                                         "--to-user NAME:PASSWORD"};
+  fail_without_advice(task, error);
+  if (!error.message.starts_with("the destination")) {
+    print_advice(advice_for_refusal(command.connection, error));
+  } else if (const Result<Connection> destination = destination_of(arguments)) {
+    print_advice(advice_for_refusal(*destination, error, kDestination));
+  }
+  return kError;
+}
+
 int run_verification(const ClientCommand& command, const Arguments& arguments) {
   constexpr int kCopyDiffers = 3;  // as other commands that work and find a problem
   if (arguments.has("--overwrite")) {
     return fail_usage("--verify does not go with --overwrite; use --verify --repair, or --overwrite --once");
   }
   const Result<mirror::Findings> findings = verify_copy(command, arguments);
-  if (!findings) return fail_without_advice("verify the copy", findings.error());
+  if (!findings) return fail_mirror(command, arguments, "verify the copy", findings.error());
   std::optional<mirror::Progress> repair;
   if (!findings->equal() && arguments.has("--repair")) {
     const Result<mirror::Progress> progress = mirror_until_end(command, arguments, mirror::Intent::Repair);
-    if (!progress) return fail_without_advice("repair the copy", progress.error());
+    if (!progress) return fail_mirror(command, arguments, "repair the copy", progress.error());
     repair = *progress;
   }
   const int printed = print_now(command.json ? findings_json(*findings, repair) : findings_text(*findings, repair));
@@ -181,7 +194,7 @@ int run_mirror(const Client& /*client*/, const ClientCommand& command, const Arg
   }
   const mirror::Intent intent = arguments.has("--overwrite") ? mirror::Intent::Overwrite : mirror::Intent::Continue;
   const Result<mirror::Progress> progress = mirror_until_end(command, arguments, intent);
-  if (!progress) return fail_without_advice("mirror", progress.error());
+  if (!progress) return fail_mirror(command, arguments, "mirror", progress.error());
   if (!command.json) {
     return print_now(fmt::format("wrote {} changes; the copy has revision {} of the source\n", progress->changes,
                                  progress->revision));
