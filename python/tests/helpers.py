@@ -1,8 +1,12 @@
 """Shared by the tests of the package."""
 
+import contextlib
+import os
 import re
 
-import harness
+import machines
+import witan
+from recommended import Recommended
 
 
 def ends_quietly(process, code=0):
@@ -11,10 +15,17 @@ def ends_quietly(process, code=0):
     return output
 
 
-def unpack_page(name, folder, replacements):
-    """Writes the Python examples of a page, whose first lines name their files. Returns the shell commands."""
-    text = (harness.REPOSITORY / "docs/learn" / name).read_text()
-    text = re.sub("|".join(map(re.escape, replacements)), lambda found: replacements[found[0]], text)
-    for file, code in re.findall(r"```python\n# (\S+)\n(.*?)```", text, re.S):
-        (folder / file).write_text(code)
-    return re.findall(r"```sh\n(.*?)\n```", text, re.S)
+@contextlib.contextmanager
+def application_of(page, folder):
+    """Yields a machine of a new recommended cluster with the grant of a page, and a client of the operator.
+
+    The machine has each example whose first line names a file. The test runs on the operator's machine.
+    """
+    with machines.network_in(folder) as network:
+        cluster = Recommended(network)
+        app = page.application(cluster)
+        app.variables |= {name: value for name, value in os.environ.items() if name.startswith(("PYTHON", "WITAN_BIN"))}
+        for file, code in re.findall(r"```python\n# (\S+)\n(.*?)```", page.text, re.S):
+            (app.folder / file).write_text(code)
+        with cluster.operator.inside(), witan.Client.from_context(cluster.operator.context) as operator:
+            yield app, operator

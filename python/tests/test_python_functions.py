@@ -13,23 +13,24 @@ import threading
 
 import pytest
 
-import commands
 import harness
 import witan
-from helpers import unpack_page
+from helpers import application_of
 from library_package import run
+from page_commands import Page
 from waiting import eventually, wait_for
 from witan._function_calls import decode_call
 
 WORKER = [sys.executable, "-u", "-m", "witan", "worker"]
 
 
-def test_the_examples_run(client, witan_server, tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    work, submit = map(shlex.split, unpack_page("python-tasks.md", tmp_path, {"127.0.0.1:2379": witan_server.endpoint}))
-    with harness.RunningProcess([sys.executable, *work[1:]]) as worker:
-        run(sys.executable, "checkout.py"), run(sys.executable, "orders.py")
-        commands.witan(*submit[1:], endpoints=witan_server.endpoint)
+def test_the_examples_run(tmp_path):
+    page = Page("learn/python-tasks.md")
+    work = shlex.split(page.command("witan worker"))
+    with application_of(page, tmp_path) as (app, client), app.running(sys.executable, *work[1:]) as worker:
+        app.execute(sys.executable, "checkout.py")
+        app.execute(sys.executable, "orders.py")
+        app.run(page.command("witan task submit"))
         assert client.queue("/tasks/billing").wait("sum-1", 60).result == b"3" and client.get("/invoices/17")
         assert worker.interrupt(60) == 0
 

@@ -19,11 +19,12 @@ import python_package
 import python_reference
 import virtual_environments
 import witan
+from helpers import application_of
 from library_package import run
+from page_commands import Page
 
-EXAMPLES = "\n".join(
-    re.findall(r"```python\n(.*?)```", (harness.REPOSITORY / "docs/learn/python.md").read_text(), re.S)
-)
+PAGE, CLUSTER_PAGE = Page("learn/python.md"), Page("operate/cluster-file.md")
+EXAMPLES = "\n".join(re.findall(r"```python\n(.*?)```", PAGE.text, re.S))
 TYPES = """
 from typing import assert_type
 async def types(own: witan.AsyncClient) -> None:
@@ -48,18 +49,22 @@ async def types(own: witan.AsyncClient) -> None:
     half.submit(1)  # type: ignore[unused-coroutine]
 """
 # Runs in a network namespace, because the server takes its default ports.
-SERVE_AND_RUN = """
-venv/bin/witan serve --data-dir data 2> server.log &
+SERVE_AND_RUN = f"""
+export HOME=$PWD
+venv/bin/{CLUSTER_PAGE.command("init trial.secret")}
+venv/bin/{CLUSTER_PAGE.command("--cluster trial.secret")} 2> server.log &
 until venv/bin/witan status > /dev/null 2>&1; do kill -0 $!; sleep 0.2; done
+venv/bin/{PAGE.command("witan grant")}
 venv/bin/python -m pytest -q test_examples.py
 """
 ISOLATED = ("unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "sh", "-ec")
 CLEAN = {"PATH": "/usr/sbin:/usr/bin"}
 
 
-def test_the_examples_run(witan_server, tmp_path):
-    (tmp_path / "test_examples.py").write_text(EXAMPLES.replace("127.0.0.1:2379", witan_server.endpoint))
-    assert "1 passed" in run(sys.executable, "-m", "pytest", cwd=tmp_path)
+def test_the_examples_run(tmp_path):
+    with application_of(PAGE, tmp_path) as (app, _):
+        (app.folder / "test_examples.py").write_text(EXAMPLES)
+        assert "1 passed" in app.execute(sys.executable, "-m", "pytest", timeout_s=300).stdout
 
 
 def test_types_follow_the_mode_and_the_stub_fits_its_module(tmp_path):

@@ -5,17 +5,16 @@ import json
 import os
 import pathlib
 import signal
-import subprocess
 import sys
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-import harness
 import python_package
 import virtual_environments
-from helpers import unpack_page
+from helpers import application_of
+from page_commands import Page
 from waiting import eventually
 
 # The servers give up a worker that starts slowly, as it can beside other tests.
@@ -29,9 +28,23 @@ def programs(tmp_path_factory):
     return virtual_environments.with_packages(folder, pathlib.Path(__file__).with_name("web_requirements.txt"))
 
 
+@pytest.fixture
+def page():
+    """The TTL is longer than any wait, so only a release can free a lock or an instance."""
+    page = Page("learn/python-web.md")
+    page.text = page.text.replace("ttl=10", "ttl=3600")
+    return page
+
+
+@pytest.fixture
+def deployment(page, tmp_path):
+    with application_of(page, tmp_path) as both:
+        yield both
+
+
 @contextlib.contextmanager
-def serving(words, folder):
-    server = subprocess.Popen(words, cwd=folder, start_new_session=True, env=os.environ | {"HOME": str(folder)})
+def serving(app, words):
+    server = app.popen(words, start_new_session=True)
     try:
         yield server
     finally:
@@ -40,9 +53,9 @@ def serving(words, folder):
         server.wait()
 
 
-def fetch(port, path, body=None):
+def fetch(app, path, body=None):
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    with direct.open(f"http://{port.address}{path}", body, timeout=60) as response:
+    with app.inside(), direct.open(f"http://127.0.0.1:8000{path}", body, timeout=60) as response:
         return json.load(response)
 
 
@@ -54,12 +67,12 @@ def await_workers(client, old):
     return eventually(lambda: len(new := workers_of(client)) == 2 and not new & old and new, 120)
 
 
-def check_push(client, port, workers, limit):
+def check_push(client, app, workers, limit):
     admin, answered = client.config_admin("/config/limit"), set()
 
     def have_all_answered():
         with ThreadPoolExecutor(8) as pool:
-            answers = list(pool.map(lambda _: fetch(port, "/limit"), range(8)))
+            answers = list(pool.map(lambda _: fetch(app, "/limit"), range(8)))
         assert {answer["limit"] for answer in answers} == {limit}
         answered.update(answer["worker"] for answer in answers)
         return answered == workers
@@ -70,20 +83,17 @@ def check_push(client, port, workers, limit):
 
 @pytest.mark.parametrize("rounds", [1, pytest.param(50, marks=pytest.mark.accept)])
 @pytest.mark.parametrize("name", PATIENCE)
-def test_reloads_and_shutdowns_leave_nothing(client, witan_server, programs, tmp_path, name, rounds):
-    """The TTL is longer than any wait, so only a release can free a lock or an instance."""
-    port = harness.Port()
-    places = {"127.0.0.1:2379": witan_server.endpoint, "8000": str(port.number), "ttl=10": "ttl=3600"}
-    [words] = [line.split() for line in unpack_page("python-web.md", tmp_path, places) if line.startswith(name)]
+def test_reloads_and_shutdowns_leave_nothing(programs, page, deployment, name, rounds):
+    (app, client), words = deployment, page.command(name).split()
     for number in range(rounds):
-        with serving([programs / name, *words[1:], PATIENCE[name]], tmp_path) as server:
+        with serving(app, [programs / name, *words[1:], PATIENCE[name]]) as server:
             workers = await_workers(client, set())
-            check_push(client, port, workers, 2 * number)
+            check_push(client, app, workers, 2 * number)
             server.send_signal(signal.SIGHUP)
-            check_push(client, port, await_workers(client, workers), 2 * number + 1)
+            check_push(client, app, await_workers(client, workers), 2 * number + 1)
             eventually(lambda: len(client.list("/locks/")) == 2)
             if name == "uvicorn":
-                fetch(port, "/users/new", b"")
+                fetch(app, "/users/new", b"")
                 eventually(lambda: client.pop("/welcomed/new"))
             server.terminate()
             server.wait(120)

@@ -1,31 +1,102 @@
-"""Runs every command of five pages of the manual, and compares the output with the page."""
+"""Runs the commands of pages of the manual, and compares the output with the pages."""
 
+import contextlib
 
 import pytest
 
-import harness
+from machines import READY, SEED
+from page_commands import Page
+from page_machines import Terminals, add_members
 from page_terminal import Terminal, read_page
+from recommended import User
+
+SECURED = "Run it on real machines"
 
 
-@pytest.fixture
-def terminal(tmp_path):
-    terminal = Terminal(tmp_path)
-    yield terminal
-    terminal.close()
+def steps_of(page):
+    """The pages have three members and wait a minute after a restore. One member and no wait show the same."""
+    text = Page(page).text.replace("in n1 n2 n3", "in n1")
+    return read_page(text.replace("--restore-from", "--hold-writes 100ms --restore-from"))[1]
+
+
+@pytest.mark.parametrize("page, members, commands", [("operate/operations.md", 3, 40), ("learn/tutorial.md", 1, 20)])
+def test_commands_of_a_cluster_made_by_hand(tmp_path, page, members, commands):
+    files, steps = read_page(Page(page).text)
+    assert len(files) == members and len(steps) > commands
+    with contextlib.closing(Terminal(tmp_path)) as terminal:
+        for name, contents in files.items():
+            (tmp_path / name).write_text(terminal.real(contents))
+        for step in [step for step in steps if step.section != SECURED]:
+            step.command = step.command.replace("--end-sessions", "--end-sessions --hold-writes 100ms")
+            terminal.run(step)
 
 
 @pytest.mark.parametrize(
-    ("page", "members", "commands"),
-    [("operate/operations.md", 3, 40), ("learn/registry.md", 1, 10), ("operate/agent.md", 2, 10),
-     ("learn/tutorial.md", 1, 20), ("operate/recovery.md", 1, 8)],
+    "page, hosts",
+    [("learn/registry.md", "web1"), ("operate/agent.md", "a1"), ("operate/recovery.md", "app1 backup1")],
 )
-def test_commands_of_the_page(terminal, page, members, commands):
-    files, steps = read_page((harness.REPOSITORY / "docs" / page).read_text("utf-8"))
-    assert len(files) == members and len(steps) > commands
-    for name, contents in files.items():
-        (terminal.directory / name).write_text(terminal.real(contents))
-    for step in steps:
-        if step.section == "Run it on real machines":  # test_machines.py has the machines
-            continue
-        step.command = step.command.replace("--end-sessions", "--end-sessions --hold-writes 100ms")
-        terminal.run(step)
+def test_commands_of_the_page(make_recommended, page, hosts):
+    cluster, steps = make_recommended(), steps_of(page)
+    assert len(steps) > 12
+    terminals = Terminals(cluster.operator, cluster.members)
+    for number, host in enumerate(hosts.split(), start=50):  # agent.md shows the address
+        terminals.add(host).move(number)
+    terminals.run(steps)
+
+
+def test_tutorial_makes_a_closed_cluster_for_all_three_apis(machine_network):
+    (operator,), members = machine_network.add("ops", kind=User), add_members(machine_network, "n1", "n2", "n3")
+    terminals = Terminals(operator, members)
+    shop = terminals.add("shop1")
+    terminals.run([step for step in read_page(Page("learn/tutorial.md").text)[1] if step.section == SECURED])
+    shop.context = shop.folder / "shop.context"
+    assert shop.kazoo().get("/shop/greeting")[0] == b"hello"
+    assert operator.run("witan consul kv get shop/colour") == "blue\n"
+    assert "permission denied" in shop.run("witan put /other x --context shop.context", 1)
+    assert "user name is empty" in shop.run(f"witan get /shop/a --endpoints {SEED}:2379 --cacert shop.context", 1)
+    assert "ok" in operator.run(f"curl -sf {members[0].address}:2381/readyz")
+    members[0].logs("connected to member n2 at")
+
+
+def test_member_prepares_an_upgrade_with_a_context_of_its_own(recommended):
+    (member,), page = recommended.members, Page("operate/upgrade.md")
+    assert member.execute("witan", "status", code=None).returncode != 0
+    member.run(page.command("witan cluster context").replace("/etc/witan/", ""))
+    steps = read_page(page.text.partition("## Go back")[0].replace("/var/backups/", ""))[1]
+    outputs = [member.run(step.command) for step in steps if step.command.startswith(("witan", "until"))]
+    assert outputs[-1].splitlines()[-1] == "healthy" and list(member.folder.glob("*.db"))
+
+
+def test_added_context_is_the_default_until_a_flag_names_another(recommended):
+    """The two contexts differ in their users, so a denial shows which context a command has used."""
+    page, operator = Page("operate/contexts.md"), recommended.operator
+    operator.witan("put", "/app/colour", "blue")
+    password = recommended.grant("ops", "--read", "/staging/", host="desk").field("password")
+    laptop = recommended.grant("reader", "--read", "/app/")
+    laptop.witan("context", "add", "production", laptop.variables.pop("WITAN_CONTEXT"))
+    (laptop.folder / "ca.pem").write_text(operator.witan("cluster", "trust", "cluster.secret"))
+    laptop.execute(*page.command("context add").replace("10.0.0.1", SEED).split(), stdin=password + "\n")
+    laptop.run(page.command("context use"))
+    assert "* staging" in " ".join(laptop.run(page.command("context list")).split())
+    assert "permission denied" in laptop.run("witan get /app/colour", 1)
+    assert laptop.run(page.command("--context production")) == "blue"
+    laptop.run(page.command("use --none"))
+    assert "*" not in laptop.run(page.command("context list"))
+
+
+def test_grants_of_the_page_serve_an_application_and_its_agent(recommended):
+    page, operator = Page("operate/contexts.md"), recommended.operator
+    for part in ("grant shop", "grant worker1", "grant shop --certificate"):
+        operator.run(page.command(part))
+    shop, worker = (recommended.application(name, name) for name in ("shop", "worker1"))
+    worker.start(page.command("witan agent"))
+    worker.logs(READY)
+    shop.retry("witan consul catalog nodes | grep worker1")
+    put = page.command("--env") + "; etcdctl put /shop/a b"
+    assert shop.run(put) == "OK\n"
+    assert str(shop.context) in shop.run(page.command("--java"))
+    operator.run(page.command("--renew"))
+    renewed = recommended.application("shop", "renewed")
+    assert renewed.run(put) == "OK\n" and "authentication failed" in shop.run(put, 2)
+    operator.run(page.command("--revoke"))
+    assert "authentication failed" in renewed.run(put, 2)

@@ -14,6 +14,7 @@ READY_LINE = harness.WitanServer.ready_line
 REPEATED = re.compile(r"(witan|etcdctl) (get|put|status|member list|member promote)\b")
 REPEAT_S = 40
 ID = re.compile(r"\b[0-9a-f]{16}\b")
+PROMPT = re.compile(r"(\w*)\$ (.*)")
 
 
 @dataclasses.dataclass
@@ -21,6 +22,7 @@ class Step:
     section: str
     command: str
     expected: list  # of lines
+    machine: str  # the name before the `$`
 
 
 def read_page(text):
@@ -33,10 +35,10 @@ def read_page(text):
             if language == "toml":
                 files[lines[0].removeprefix("# ")] = body
                 continue
-            assert language == "console" and lines[0].startswith("$ "), (section, lines[0])
+            assert language == "console" and PROMPT.match(lines[0]), (section, lines[0])
             for line in lines:
-                if line.startswith("$ "):
-                    steps.append(Step(section, line[2:], []))
+                if typed := PROMPT.match(line):
+                    steps.append(Step(section, typed[2], [], typed[1]))
                 else:
                     steps[-1].expected.append(line)
     return files, steps
@@ -47,14 +49,44 @@ def squeezed(line):
     return " ".join(line.split())
 
 
-class Terminal:
+class Comparison:
+    """Compares output with a page. The page's values that match `varying` differ in each run, and are learned."""
+
+    def __init__(self, varying=ID):
+        self.varying = varying
+        self.values = {}  # value on the page -> real value
+
+    def real(self, text):
+        return self.varying.sub(lambda found: self.values.get(found[0], found[0]), text)
+
+    def check(self, step, code, output):
+        where = f"{step.section}: {step.machine}$ {step.command}\n{output}"
+        assert code == 0, where
+        for expected in step.expected:
+            assert self.find(expected, output.splitlines()), f"no line like '{expected}'\n{where}"
+
+    def find(self, expected, lines):
+        """Returns whether a line matches the page. Stores the real value for each value that is new on the page."""
+        pattern = re.escape(squeezed(self.real(expected))).replace("…", ".*")
+        unknown = [value for value in self.varying.findall(expected) if value not in self.values]
+        for on_page in unknown:
+            pattern = pattern.replace(on_page, "([0-9a-f]+)", 1)
+        for line in lines:
+            found = re.fullmatch(pattern, squeezed(line))
+            if found:
+                self.values.update(zip(unknown, found.groups(), strict=True))
+                return True
+        return False
+
+
+class Terminal(Comparison):
     """A shell in its own directory. It replaces the addresses `127.0.0.N` by a network that no other test uses."""
 
     def __init__(self, directory):
+        super().__init__()
         self.directory = directory
         self.network = f"127.{random.randrange(1, 255)}.{random.randrange(1, 255)}."
         self.exports = []
-        self.ids = {}  # id on the page -> real id
         self.servers = []  # (data directory, process, output)
         self.starting = []  # servers for which settle() has not waited yet
         binaries = directory / "bin"
@@ -64,9 +96,7 @@ class Terminal:
         self.environment = inherited | {"PATH": f"{binaries}:{os.environ['PATH']}"}
 
     def real(self, text):
-        for on_page, real in self.ids.items():
-            text = text.replace(on_page, real)
-        return text.replace("127.0.0.", self.network)
+        return super().real(text).replace("127.0.0.", self.network)
 
     def script(self, command):
         return "; ".join([*self.exports, self.real(command)])
@@ -108,26 +138,9 @@ class Terminal:
             if done.returncode == 0 or not REPEATED.match(step.command) or time.monotonic() > deadline:
                 break
             time.sleep(0.3)
-        where = f"{step.section}: $ {step.command}\n{done.stdout}{done.stderr}"
-        assert done.returncode == 0, where
+        self.check(step, done.returncode, done.stdout + done.stderr)
         if step.command.startswith("kill "):
             self.wait_for_end(step.command)
-        lines = [line.rstrip() for line in (done.stdout + done.stderr).splitlines()]
-        for expected in step.expected:
-            assert self.find(expected, lines), f"no line like '{expected}'\n{where}"
-
-    def find(self, expected, lines):
-        """Returns whether a line matches the page. Stores the real id for each id that is new on the page."""
-        pattern = re.escape(squeezed(self.real(expected))).replace("…", ".*")
-        unknown = [i for i in ID.findall(expected) if i not in self.ids]
-        for on_page in unknown:
-            pattern = pattern.replace(on_page, "([0-9a-f]+)", 1)
-        for line in lines:
-            found = re.fullmatch(pattern, squeezed(line))
-            if found:
-                self.ids.update(zip(unknown, found.groups(), strict=True))
-                return True
-        return False
 
     def close(self):
         for _, process, _ in self.servers + self.starting:
