@@ -253,7 +253,7 @@ def run_overlapped(tally):
     built = background.submit(builds_release, background_tally, shares_output=True)
     simulated = background.submit(simulate)
     background.shutdown(wait=False)  # unlike a `with` block, this lets Ctrl-C end the run before the last world
-    run_pytest("tests", tally, marked=SHORT_MARKS, at_once=FILES_AT_ONCE)
+    run_pytest("tests", tally, marked=SHORT_MARKS, at_once=FILES_AT_ONCE, variables={"WITAN_ALL_COMMANDS": "1"})
     if built.result():
         run_unit_tests("release", UnitTests(listed_unit_tests("release")), tally)
     simulated.result()

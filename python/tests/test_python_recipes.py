@@ -8,12 +8,28 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+import machines
 import witan
+from recommended import Recommended
 from waiting import eventually
 
 
-def test_a_lock_is_lost_in_an_outage_and_the_session_goes_on(client, witan_server):
-    session = client.session(ttl=3)
+@pytest.fixture(scope="module")
+def app(tmp_path_factory):
+    with machines.network_in(tmp_path_factory.mktemp("recommended")) as network:
+        yield Recommended(network).grant("app", "--write=/app/", "--register=web", "--register=spare", "--discover=*")
+
+
+@pytest.fixture
+def client(app):
+    """Runs the test on the machine of a granted application."""
+    with app.inside(), witan.Client.from_context(app.context) as connected:
+        yield connected
+    app.witan("delete", "--prefix", "/app/")
+
+
+def test_a_lock_is_lost_in_an_outage_and_the_session_goes_on(witan_client, witan_server):
+    session = witan_client.session(ttl=3)
     with session.lock("/l") as lock:
         assert lock.remaining > 0 and session.remaining > 0 and not lock.stop.wait(0)
         witan_server.cut_off()
@@ -27,13 +43,13 @@ def test_a_lock_is_lost_in_an_outage_and_the_session_goes_on(client, witan_serve
 
 
 def test_shared_locks_permits_and_barriers_make_others_wait(session):
-    barrier = session.barrier("/b")
+    barrier = session.barrier("/app/b")
     waits = (
-        lambda limit: session.write_lock("/rw", limit),
-        lambda limit: session.semaphore("/s", 1, limit),
+        lambda limit: session.write_lock("/app/rw", limit),
+        lambda limit: session.semaphore("/app/s", 1, limit),
         barrier.wait,
     )
-    with session.read_lock("/rw"), session.read_lock("/rw"), session.semaphore("/s", 1), barrier.hold():
+    with session.read_lock("/app/rw"), session.read_lock("/app/rw"), session.semaphore("/app/s", 1), barrier.hold():
         for wait in waits:
             with pytest.raises(witan.TimeoutError):
                 wait(0)
@@ -41,24 +57,24 @@ def test_shared_locks_permits_and_barriers_make_others_wait(session):
         wait(30)
 
     def take_part(_):
-        with session.double_barrier("/d", 3, 30) as own:
-            session.counter("/n").add(2)
+        with session.double_barrier("/app/d", 3, 30) as own:
+            session.counter("/app/n").add(2)
             own.leave(30)
-            return session.counter("/n").value()
+            return session.counter("/app/n").value()
 
     with ThreadPoolExecutor(3) as pool:
         assert list(pool.map(take_part, range(3))) == [6, 6, 6]
 
 
 def test_observers_follow_leaders_and_members(client, session):
-    leaders = session.election("/e").observe()
+    leaders = session.election("/app/e").observe()
     assert leaders.next(30) is None
-    with session.election("/e").campaign("a") as lead:
+    with session.election("/app/e").campaign("a") as lead:
         lead.proclaim("b")
         assert witan.Leader(b"b", lead.fencing_token) in leaders
     assert leaders.next(30) is None
 
-    group, observer = client.join_group("/g", address="here", data="1"), client.observe_group("/g")
+    group, observer = client.join_group("/app/g", address="here", data="1"), client.observe_group("/app/g")
     first = group.views().next(30)
     group.update("2")
     assert first.stop.wait(30) and group.age >= 0
@@ -68,7 +84,7 @@ def test_observers_follow_leaders_and_members(client, session):
 
 
 def test_handlers_of_calls_run_together_and_report_their_exceptions(client, session):
-    a, b = session.messenger("/m", id="a"), client.session().messenger("/m", id="b", data="x")
+    a, b = session.messenger("/app/m", id="a"), client.session().messenger("/app/m", id="b", data="x")
     together = threading.Barrier(4)
     a.handler("meet")(lambda request: str(together.wait(30)))
     a.handler("number")(lambda request: 1)
@@ -96,7 +112,7 @@ def test_handlers_of_calls_run_together_and_report_their_exceptions(client, sess
 
 
 def test_a_slow_subscriber_gets_a_gap(session):
-    node = session.messenger("/m", id="a")
+    node = session.messenger("/app/m", id="a")
     with node.events() as slow, node.events() as quick:
         quick.next(30)
         for _ in range(70):
@@ -107,7 +123,7 @@ def test_a_slow_subscriber_gets_a_gap(session):
 
 
 def test_an_exception_fails_only_its_task(session, caplog):
-    queue, kept = session.queue("/q"), []
+    queue, kept = session.queue("/app/q"), []
 
     @queue.worker(name="w", rule=lambda task, workers: [one.name for one in workers].index("w"))
     def worker(task):
@@ -130,7 +146,7 @@ def test_an_exception_fails_only_its_task(session, caplog):
 
 @pytest.mark.parametrize(("result", "state"), [(None, "waiting"), ("all", "done")])
 def test_a_bare_return_after_the_stop_gives_the_task_back(session, result, state):
-    queue = session.queue("/q")
+    queue = session.queue("/app/q")
 
     @queue.worker()
     def worker(task):
@@ -144,7 +160,7 @@ def test_a_bare_return_after_the_stop_gives_the_task_back(session, result, state
 
 
 def test_a_queue_is_managed(client):
-    queue = client.queue("/q")
+    queue = client.queue("/app/q")
     queue.set_limit(1)
     name = queue.submit(delay=datetime.timedelta(days=1), tags=["gpu"], priority=-2).id
     assert queue.get(name).not_before > datetime.datetime.now(datetime.UTC) and queue.observe().next(30).waiting == 1
@@ -162,7 +178,8 @@ def test_a_queue_is_managed(client):
     assert queue.schedules() == []
 
 
-def test_a_configuration_is_checked_cached_and_freed(client, session, witan_server, tmp_path):
+def test_a_configuration_is_checked_cached_and_freed(witan_client, witan_server, tmp_path):
+    client, session = witan_client, witan_client.session(ttl=600)
     parsed, seen, phases, admin = weakref.WeakSet(), [], [], client.config_admin("/c")
 
     class Limit:

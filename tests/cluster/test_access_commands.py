@@ -55,9 +55,11 @@ def test_first_steps_are_explained_by_the_errors(make_consul):
     assert at(server, "get", "/consul/a") == "1"
 
 
-def test_users_and_roles_are_managed(callers, tmp_path):
+def test_users_and_roles_are_managed(recommended, tmp_path):
+    run = recommended.operator.witan
+
     def auth(line, *more, **named):
-        return at(callers.server, "auth", *line.split(), *more, ROOT, **named)
+        return run("auth", *line.split(), *more, **named)
 
     (tmp_path / "password").write_text("first\n")
     assert "role list" in auth("user add web --role site", stdin="p", code=4)
@@ -69,9 +71,9 @@ def test_users_and_roles_are_managed(callers, tmp_path):
     auth("role grant all read --prefix", "")
     auth(f"user add web --role site --password-file {tmp_path}/password")
     auth("user add machine --no-password")
-    assert "no password user" in at(callers.server, "get", "/site/x", "--user=machine:new", code=1)
+    assert "no password user" in run("get", "/site/x", "--user=machine:new", code=1)
     auth("user passwd machine", stdin="\ufeffnew\r\n")
-    assert "permission denied" in at(callers.server, "get", "/site/x", "--user=machine:new", code=1)
+    assert "permission denied" in run("get", "/site/x", "--user=machine:new", code=1)
     auth("user add --no-password", "e\x1b[31m")
     assert "\x1b" not in auth("check", "e\x1b[31m", "read", "/x", code=1)
     auth("user delete", "e\x1b[31m")
@@ -86,13 +88,13 @@ def test_users_and_roles_are_managed(callers, tmp_path):
     assert auth("check web write /site/x") == 'allowed: the role site may write the prefix "/site/"\n'
     assert auth("check web write /b", code=1).startswith("denied: ")
     assert json.loads(auth("check anonymous read /b --json", code=1))["allowed"] is False
-    at(callers.server, "put", "/site/x", "1", "--user=web:first")
+    run("put", "/site/x", "1", "--user=web:first")
     auth("user passwd web", stdin="second")
     auth("role revoke site /site/ --prefix")
-    assert "permission denied" in at(callers.server, "get", "/site/x", "--user=web:second", code=1)
+    assert "permission denied" in run("get", "/site/x", "--user=web:second", code=1)
     auth("user grant web all")
-    assert at(callers.server, "get", "/site/x", "--user=web:second") == "1"
-    assert "role root" in at(callers.server, "auth", "user", "list", "--user=web:second", code=1)
+    assert run("get", "/site/x", "--user=web:second") == "1"
+    assert "role root" in run("auth", "user", "list", "--user=web:second", code=1)
     auth("user revoke web all")
     auth("role revoke all --prefix", "")
     auth("role delete site")
@@ -100,6 +102,22 @@ def test_users_and_roles_are_managed(callers, tmp_path):
     auth("user delete web")
     assert "user list" in auth("user show web", code=4)
     assert "must exist" in auth("user delete root", code=1)
+
+
+def test_operator_switches_access_control_off_tries_it_and_switches_it_on(make_recommended):
+    cluster = make_recommended()
+    operator, shop = cluster.operator, cluster.grant("shop", "--write", "/shop/")
+    operator.witan("auth", "disable")
+    operator.witan("auth", "trial", "start")
+    shop.witan("put", "/other", "1")
+    assert "user shop" in operator.witan("auth", "trial", "report", "--clear", code=1)
+    operator.retry("witan auth trial report")
+    operator.witan("auth", "trial", "stop")
+    operator.witan("auth", "enable")
+    assert operator.witan("auth", "status") == "access control is on\n"
+    token = shop.witan("auth", "login").strip()
+    operator.witan("put", "/shop/a", "1", "--token", token)
+    assert "permission denied" in operator.witan("put", "/other", "2", "--token", token, code=1)
 
 
 def test_usage_errors_name_the_whole_command(callers):
@@ -178,16 +196,18 @@ def test_bootstrap_works_once(tmp_path):
         consul(agent, "", "kv", "put", "a", "1")
 
 
-def test_reset_file_allows_one_more_bootstrap(tmp_path):
-    with access_consul.running(consul_agents.witan_as_consul(), tmp_path, None) as agent:
-        consul(agent, "", "acl", "bootstrap")
-        index = int(re.search(r"reset index: (\d+)", consul(agent, "", "acl", "bootstrap", code=1))[1])
-        (agent.data_dir / "acl-bootstrap-reset").write_text(f"{index + 1}\n")
-        consul(agent, "", "acl", "bootstrap", code=1)
-        (agent.data_dir / "acl-bootstrap-reset").write_text(f"{index}\n")
-        secret = json.loads(consul(agent, "", "acl", "bootstrap", "-format=json"))["SecretID"]
-        consul(agent, secret, "acl", "token", "list")
-        assert "no longer allowed" in consul(agent, "", "acl", "bootstrap", code=1)
+def test_reset_file_allows_one_more_bootstrap(recommended):
+    def bootstrap(code=0):
+        return recommended.operator.witan("consul", "acl", "bootstrap", "-format=json", code=code)
+
+    file = recommended.members[0].folder / "witan-data/acl-bootstrap-reset"
+    for _ in range(2):
+        index = int(re.search(r"reset index: (\d+)", bootstrap(1))[1])
+        file.write_text(f"{index + 1}\n")
+        bootstrap(1)
+        file.write_text(f"{index}\n")
+        recommended.operator.witan("consul", "acl", "token", "list", "-token", json.loads(bootstrap())["SecretID"])
+        assert "no longer allowed" in bootstrap(1)
 
 
 ACL_COMMANDS = """

@@ -39,9 +39,9 @@ def put(server, key, value="v"):
 
 
 @contextlib.contextmanager
-def restored(archive, *flags, size=1):
+def restored(archive, *flags):
     """Yields a client of the new cluster."""
-    cluster = harness.Cluster("witan", size, archive.parent / "restored")
+    cluster = harness.Cluster("witan", 1, archive.parent / "restored")
     for server in cluster.servers:
         witan("restore", archive, *flags, "--", *server.argv()[1:])
     with cluster, client.Client(cluster[0].endpoint) as etcd:
@@ -49,19 +49,24 @@ def restored(archive, *flags, size=1):
     shutil.rmtree(cluster.directory, ignore_errors=True)
 
 
-def test_three_members_are_restored_to_a_time_with_a_higher_revision(member, tmp_path):
-    archive = tmp_path / "archive"
-    with archiver(archive, member.endpoint) as running:
-        wait_for(running, "full backup")
-        assert "another process" in witan("archive", archive, endpoints=member.endpoint, code=1)
-        for value in "123":
-            put(member, "k", value)
-        eventually(lambda: "the newest backup is" in witan("status", endpoints=member.endpoint))
-        assert running.interrupt() == 0
+def test_three_members_are_restored_to_a_time_with_a_higher_revision(make_recommended):
+    cluster = make_recommended(3)
+    shop, keeper = cluster.grant("shop", "--write", "/shop/"), cluster.grant("archiver", "--backup")
+    archive = keeper.folder / "archive"
+    running = keeper.running("witan", "archive", archive, "--interval", "100ms")
+    wait_for(running, "full backup")
+    assert "another process" in keeper.witan("archive", archive, code=1)
+    for value in "123":
+        shop.witan("put", "/shop/k", value)
+    eventually(lambda: "the newest backup is" in cluster.operator.witan("status", code=None))
+    assert running.interrupt() == 0
     assert {file.stat().st_mode & 0o077 for file in archive.iterdir()} == {0}
-    second = json.loads(witan("history", "k", "--json", endpoints=member.endpoint).splitlines()[1])
-    with restored(archive, "--to", second["time"], size=3) as etcd:
-        assert etcd.value(b"k") == b"2" and etcd.put(b"k").header.revision > 1_000_000_000
+    second = json.loads(shop.witan("history", "/shop/k", "--json").splitlines()[1])
+    for member in cluster.members:
+        member.wipe()
+    cluster.start(f"--restore-from {archive} --restore-to '{second['time']}' --hold-writes 100ms")
+    assert shop.witan("get", "/shop/k") == "2"
+    assert json.loads(shop.retry("witan put /shop/k 4 --json"))["revision"] > 1_000_000_000
     assert "nearest targets" in witan("restore", archive, "--to", "2001-01-01 00:00", "--dry-run", code=1)
 
 

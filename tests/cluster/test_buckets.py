@@ -19,6 +19,7 @@ import harness
 import object_store
 from commands import witan
 from object_store import KEY, SECRET, relay, variables
+from tunnel import tunnel_from
 from waiting import eventually, wait_for
 
 pytestmark = pytest.mark.long
@@ -56,10 +57,10 @@ def archiver(url, address, member, *flags):
     return harness.RunningProcess([harness.require_witan(), *words], interactive=False, env=variables(address))
 
 
-def fill(member):
-    """Writes enough for three parts."""
+def fill(etcd):
+    """Writes enough for three parts, and closes the client."""
     values = {b"/big/%d" % n: random.Random(n).randbytes(1 << 20) for n in range(18)}
-    with client.Client(member.endpoint) as etcd:
+    with etcd:
         for key, value in values.items():
             etcd.put(key, value)
     return values
@@ -70,17 +71,23 @@ def names(store, prefix):
 
 
 @pytest.mark.parametrize("command", [["backup"], ["archive", "--once", "--interval", "200ms"]])
-def test_restore_and_undo_bring_back_equal_data(run, member, tmp_path, command):
-    url, values = f"s3://backups/a b+&\u00e4%/{command[0]}", fill(member)
-    run(*command, url)
-    run("delete", "/big/1")
-    run("undo", "/big/1", "--from", url, "--yes")
-    restored = harness.Cluster("witan", 1, tmp_path / "restored")
-    run("restore", url, "--", *restored[0].argv()[1:])
-    with restored:
-        for server in (member, restored[0]):
-            with client.Client(server.endpoint) as etcd:
-                assert all(etcd.value(key) == value for key, value in values.items())
+def test_restore_and_undo_bring_back_equal_data(store, make_recommended, command):
+    cluster, url = make_recommended(), f"s3://backups/a b+&\u00e4%/{command[0]}"
+    app, keeper = cluster.grant("app", "--write", "/big/"), cluster.grant("archiver", "--backup")
+    for machine in (keeper, cluster.operator, *cluster.members):
+        machine.variables = variables(tunnel_from(machine, store.address)) | machine.variables
+    values = fill(app.etcd())
+
+    def has_all_values():
+        return {one.key: one.value for one in app.etcd().prefix(b"/big/").kvs} == values
+
+    keeper.witan(*command, url)
+    app.witan("delete", "/big/1")
+    cluster.operator.witan("undo", "/big/1", "--from", url, "--yes")
+    assert has_all_values()
+    cluster.members[0].wipe()
+    cluster.start(f"--restore-from '{url}' --hold-writes 100ms")
+    assert has_all_values()
 
 
 def test_mistakes_and_a_second_archiver_delete_nothing(run, store, member, tmp_path):
@@ -169,7 +176,7 @@ def test_kill_during_an_upload_leaves_no_file_and_no_parts(run, store, member):
             uploading.set()
             killed.wait(60)
 
-    fill(member)
+    fill(client.Client(member.endpoint))
     with relay(store, hold_second_part) as address:
         with archiver(url, address, member):
             assert uploading.wait(60)

@@ -17,31 +17,41 @@ import pytest
 import harness
 import secure_etcd
 from commands import run_witan
+from hosts import Local
 
 ALL_BYTES = bytes(range(256))
 MISSING, NOT_OBTAINED, LOST = 4, 124, 125
 
 
-def argv(cluster, command, *args):
-    return [harness.require_witan(), command, "--endpoints", cluster.endpoints, *args]
+@pytest.fixture(scope="module")
+def app(recommended):
+    """It also has the rights for the examples of the help."""
+    prefixes = (f"--write=/{name}/" for name in ("app", "locks", "leaders"))
+    return recommended.grant("app", *prefixes, "--discover", "*")
 
 
-def run(cluster, command, *args, stdin=b"", code=0):
+def argv(host, command, *args):
+    return [harness.require_witan(), command, *host.connection, *args]
+
+
+def run(host, command, *args, stdin=b"", code=0):
     """Returns the standard output of a command as bytes."""
-    done = subprocess.run(argv(cluster, command, *args), input=stdin, capture_output=True, timeout=30)
-    assert done.returncode == code, (done.returncode, done.stdout, done.stderr)
-    return done.stdout
+    return host.execute(*argv(host, command, *args), stdin=stdin, code=code).stdout
 
 
-def start(cluster, command, *args):
-    return harness.RunningProcess(argv(cluster, command, *args), interactive=False)
+def start(host, command, *args):
+    return host.running(*argv(host, command, *args), interactive=False)
 
 
-def wait_for_keys(cluster, prefix, count):
+def start_etcdctl(host, *args):
+    return host.running("etcdctl", *args, env=host.exports())
+
+
+def wait_for_keys(host, prefix, count):
     """Waits until `count` keys start with `prefix`, and returns the keys."""
     deadline = time.monotonic() + 10
     while True:
-        keys = run(cluster, "get", "--prefix", prefix, "--keys").decode().split()
+        keys = run(host, "get", "--prefix", prefix, "--keys").decode().split()
         if len(keys) == count or time.monotonic() > deadline:
             assert len(keys) == count, keys
             return keys
@@ -50,50 +60,52 @@ def wait_for_keys(cluster, prefix, count):
 # ---------------------------------------------------------------- keys
 
 
-def test_values_keep_all_bytes(subject):
-    run(subject, "put", "/bytes/all", stdin=ALL_BYTES)
-    assert run(subject, "get", "/bytes/all") == ALL_BYTES
-    entry = json.loads(run(subject, "get", "/bytes/all", "--json"))
-    assert entry["key"] == "/bytes/all" and base64.b64decode(entry["value_base64"]) == ALL_BYTES
+def test_values_keep_all_bytes(app):
+    run(app, "put", "/app/bytes/all", stdin=ALL_BYTES)
+    assert run(app, "get", "/app/bytes/all") == ALL_BYTES
+    entry = json.loads(run(app, "get", "/app/bytes/all", "--json"))
+    assert entry["key"] == "/app/bytes/all" and base64.b64decode(entry["value_base64"]) == ALL_BYTES
     assert "value" not in entry
-    run(subject, "put", "/bytes/text", "grün\n")
-    first, second = map(json.loads, run(subject, "get", "--prefix", "/bytes/", "--json").splitlines())
+    run(app, "put", "/app/bytes/text", "grün\n")
+    first, second = map(json.loads, run(app, "get", "--prefix", "/app/bytes/", "--json").splitlines())
     assert (first, second["value"]) == (entry, "grün\n")
 
 
-def test_keys_are_those_of_etcdctl(subject):
-    harness.etcdctl(subject.endpoints, "put", "/k/a", "1")
-    revision = int(run(subject, "put", "/k/b", "2 3").removeprefix(b"revision "))
-    assert run(subject, "get", "/k/a") == b"1"
-    assert run(subject, "get", "--prefix", "/k/") == b"/k/a\t1\n/k/b\t2 3\n"
-    assert run(subject, "get", "--prefix", "/k/", "--keys") == b"/k/a\n/k/b\n"
-    assert json.loads(run(subject, "get", "/k/b", "--json"))["mod_revision"] == revision
-    run(subject, "delete", "/k/a")
-    run(subject, "delete", "/k/a", code=MISSING)
-    assert harness.etcdctl(subject.endpoints, "get", "--prefix", "/k/").out == "/k/b\n2 3\n"
-    run(subject, "delete", "--prefix", "/k/")
-    run(subject, "get", "/k/b", code=MISSING)
-    assert run(subject, "get", "--prefix", "/k/") == b""
+def test_keys_are_those_of_etcdctl(app):
+    app.etcdctl("put", "/app/k/a", "1")
+    revision = int(run(app, "put", "/app/k/b", "2 3").removeprefix(b"revision "))
+    assert run(app, "get", "/app/k/a") == b"1"
+    assert run(app, "get", "--prefix", "/app/k/") == b"/app/k/a\t1\n/app/k/b\t2 3\n"
+    assert run(app, "get", "--prefix", "/app/k/", "--keys") == b"/app/k/a\n/app/k/b\n"
+    assert json.loads(run(app, "get", "/app/k/b", "--json"))["mod_revision"] == revision
+    run(app, "delete", "/app/k/a")
+    run(app, "delete", "/app/k/a", code=MISSING)
+    assert app.etcdctl("get", "--prefix", "/app/k/") == "/app/k/b\n2 3\n"
+    run(app, "delete", "--prefix", "/app/k/")
+    run(app, "get", "/app/k/b", code=MISSING)
+    assert run(app, "get", "--prefix", "/app/k/") == b""
 
 
-def test_watch_prints_all_changes_from_a_revision_on(subject):
-    revision = run(subject, "put", "/w", "1").decode().split()[1]
-    with start(subject, "watch", "/w", "--from", revision) as text, \
-            start(subject, "watch", "--prefix", "/w", "--from", revision, "--json") as as_json:
-        assert text.line() == "put\t/w\t1"
-        run(subject, "put", "/w-other", "x")
-        run(subject, "delete", "/w")
-        assert text.line() == "delete\t/w"
+def test_watch_prints_all_changes_from_a_revision_on(app):
+    revision = run(app, "put", "/app/w", "1").decode().split()[1]
+    with start(app, "watch", "/app/w", "--from", revision) as text, \
+            start(app, "watch", "--prefix", "/app/w", "--from", revision, "--json") as as_json:
+        assert text.line() == "put\t/app/w\t1"
+        run(app, "put", "/app/w-other", "x")
+        run(app, "delete", "/app/w")
+        assert text.line() == "delete\t/app/w"
         changes = [json.loads(line) for line in as_json.read(3)]
         assert [(c["type"], c["key"], c.get("value")) for c in changes] == [
-            ("put", "/w", "1"), ("put", "/w-other", "x"), ("delete", "/w", None)]
+            ("put", "/app/w", "1"), ("put", "/app/w-other", "x"), ("delete", "/app/w", None)]
 
 
-def test_watch_ends_when_its_reader_has_gone(subject):
-    revision = run(subject, "put", "/head", "1").decode().split()[1]
-    words = argv(subject, "watch", "/head", "--from", revision)
-    done = subprocess.run(["bash", "-c", '"$@" | head -1', "-", *words], capture_output=True, text=True, timeout=10)
-    assert (done.stdout, done.stderr) == ("put\t/head\t1\n", "")
+def test_watch_ends_when_its_reader_has_gone(app):
+    revision = run(app, "put", "/app/head", "1").decode().split()[1]
+    words = argv(app, "watch", "/app/head", "--from", revision)
+    watch = app.popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    assert watch.stdout.readline() == "put\t/app/head\t1\n"
+    watch.stdout.close()
+    assert (watch.wait(30), watch.stderr.read()) == (0, "")
 
 
 def test_errors_name_the_address_and_the_next_step():
@@ -126,61 +138,61 @@ def test_certificates_and_passwords_are_those_of_etcdctl(tmp_path):
 # ---------------------------------------------------------------- lock and elect
 
 
-def test_lock_and_etcdctl_exclude_each_other(subject):
-    with harness.RunningCtl(subject.endpoints, "lock", "both") as other:
-        assert other.line().startswith("both/")
-        run(subject, "lock", "both", "--wait", "0", "--", "true", code=NOT_OBTAINED)
-        run(subject, "lock", "both", "--wait", "300ms", "--", "true", code=NOT_OBTAINED)
-        with start(subject, "lock", "both") as waiter:
-            wait_for_keys(subject, "both/", 2)
+def test_lock_and_etcdctl_exclude_each_other(app):
+    with start_etcdctl(app, "lock", "/app/both") as other:
+        assert other.line().startswith("/app/both/")
+        run(app, "lock", "/app/both", "--wait", "0", "--", "true", code=NOT_OBTAINED)
+        run(app, "lock", "/app/both", "--wait", "300ms", "--", "true", code=NOT_OBTAINED)
+        with start(app, "lock", "/app/both") as waiter:
+            wait_for_keys(app, "/app/both/", 2)
             with pytest.raises(harness.queue.Empty):
                 waiter.line(0.2)
             other.interrupt()
             key = waiter.line()
-            assert key.startswith("both/")
-            with harness.RunningCtl(subject.endpoints, "lock", "both") as third:
-                assert harness.etcdctl(subject.endpoints, "get", key).out == f"{key}\n\n"
+            assert key.startswith("/app/both/")
+            with start_etcdctl(app, "lock", "/app/both") as third:
+                assert app.etcdctl("get", key) == f"{key}\n\n"
                 assert waiter.interrupt() == 0
-                assert third.line().startswith("both/")
+                assert third.line().startswith("/app/both/")
 
 
-def test_program_gets_the_key_and_the_fencing_token(subject):
+def test_program_gets_the_key_and_the_fencing_token(app):
     script = 'echo "$ETCD_LOCK_KEY $ETCD_LOCK_REV"'
     tokens = []
     for command in ("lock", "lock", "elect"):
-        key, token = run(subject, command, "variables", "--", "sh", "-c", script).decode().split()
-        assert re.fullmatch(r"variables/[0-9a-f]+", key)
+        key, token = run(app, command, "/app/variables", "--", "sh", "-c", script).decode().split()
+        assert re.fullmatch(r"/app/variables/[0-9a-f]+", key)
         tokens.append(int(token))
     assert tokens == sorted(set(tokens))
-    wait_for_keys(subject, "variables", 0)
+    wait_for_keys(app, "/app/variables", 0)
 
 
-def test_lock_returns_the_exit_code_of_the_program(subject, tmp_path):
+def test_lock_returns_the_exit_code_of_the_program(app, tmp_path):
     text = tmp_path / "text"
     text.write_text("not a program")
-    run(subject, "lock", "codes", "--", "sh", "-c", "exit 7", code=7)
-    run(subject, "lock", "codes", "--", "sh", "-c", "kill -KILL $$", code=128 + signal.SIGKILL)
-    run(subject, "lock", "codes", "--", "/nowhere/program", code=127)
-    run(subject, "lock", "codes", "--", str(text), code=126)
+    run(app, "lock", "/app/codes", "--", "sh", "-c", "exit 7", code=7)
+    run(app, "lock", "/app/codes", "--", "sh", "-c", "kill -KILL $$", code=128 + signal.SIGKILL)
+    run(app, "lock", "/app/codes", "--", "/nowhere/program", code=127)
+    run(app, "lock", "/app/codes", "--", str(text), code=126)
 
 
-def test_lock_passes_signals_to_the_program(subject):
+def test_lock_passes_signals_to_the_program(app):
     # The signal also ends `sleep`, which the shell reports on standard error.
     script = "exec 2>/dev/null; trap 'echo bye; exit 9' TERM; echo ready; while :; do sleep 0.05; done"
-    with start(subject, "lock", "signals", "--", "sh", "-c", script) as holder:
+    with start(app, "lock", "/app/signals", "--", "sh", "-c", script) as holder:
         assert holder.line() == "ready"
         holder.process.terminate()
         assert holder.line() == "bye"
         assert holder.wait() == 9
 
 
-def test_a_signal_ends_the_wait_and_removes_its_key(subject):
-    with start(subject, "lock", "queue") as holder:
+def test_a_signal_ends_the_wait_and_removes_its_key(app):
+    with start(app, "lock", "/app/queue") as holder:
         own = holder.line()
-        with start(subject, "lock", "queue", "--", "true") as waiter:
-            wait_for_keys(subject, "queue/", 2)
+        with start(app, "lock", "/app/queue", "--", "true") as waiter:
+            wait_for_keys(app, "/app/queue/", 2)
             assert waiter.interrupt() == 128 + signal.SIGINT
-        assert wait_for_keys(subject, "queue/", 1) == [own]
+        assert wait_for_keys(app, "/app/queue/", 1) == [own]
 
 
 def _last_beat(process):
@@ -204,7 +216,8 @@ BEATS = "while :; do date '+beat %s.%N'; sleep 0.05; done"
 @pytest.mark.parametrize("reaction", ["trap 'echo stopped; exit 0' TERM;", "trap '' TERM;"])
 def test_program_ends_before_the_lease_when_the_server_is_silent(make_cluster, reaction):
     cluster = make_cluster(1)
-    with start(cluster, "lock", "l", "--ttl", f"{TTL_S}s", "--", "bash", "-c", reaction + BEATS) as holder:
+    host = Local(cluster.endpoints)
+    with start(host, "lock", "l", "--ttl", f"{TTL_S}s", "--", "bash", "-c", reaction + BEATS) as holder:
         assert holder.line().startswith("beat ")
         paused = time.time()
         cluster[0].pause()
@@ -214,8 +227,8 @@ def test_program_ends_before_the_lease_when_the_server_is_silent(make_cluster, r
         cluster[0].resume()
 
 
-def test_program_ends_before_the_lease_when_witan_is_stopped(subject):
-    with start(subject, "lock", "stopped", "--ttl", f"{TTL_S}s", "--", "bash", "-c", BEATS) as holder:
+def test_program_ends_before_the_lease_when_witan_is_stopped(app):
+    with start(app, "lock", "/app/stopped", "--ttl", f"{TTL_S}s", "--", "bash", "-c", BEATS) as holder:
         assert holder.line().startswith("beat ")
         stopped = time.time()
         harness.pause(holder.process)
@@ -224,22 +237,22 @@ def test_program_ends_before_the_lease_when_witan_is_stopped(subject):
         assert holder.wait() == LOST
 
 
-def test_nothing_of_the_program_survives_witan(subject):
-    with start(subject, "lock", "killed", "--", "sh", "-c", "sleep 1000 & sleep 1000 & echo ready; wait") as holder:
+def test_nothing_of_the_program_survives_witan(app):
+    with start(app, "lock", "/app/killed", "--", "sh", "-c", "sleep 1000 & sleep 1000 & echo ready; wait") as holder:
         assert holder.line() == "ready"
         holder.process.kill()
         assert holder.line() is None  # No process has the output open any more.
 
 
-def test_elections_are_shared_with_etcdctl(subject):
-    with start(subject, "elect", "e", "--value", "first") as leader:
-        assert leader.line().startswith("e/")
-        with start(subject, "elect", "e", "--observe", "--json") as observer:
+def test_elections_are_shared_with_etcdctl(app):
+    with start(app, "elect", "/app/e", "--value", "first") as leader:
+        assert leader.line().startswith("/app/e/")
+        with start(app, "elect", "/app/e", "--observe", "--json") as observer:
             assert json.loads(observer.line())["value"] == "first"
-            with harness.RunningCtl(subject.endpoints, "elect", "e", "second") as candidate:
-                wait_for_keys(subject, "e/", 2)
+            with start_etcdctl(app, "elect", "/app/e", "second") as candidate:
+                wait_for_keys(app, "/app/e/", 2)
                 assert leader.interrupt() == 0
-                assert candidate.line().startswith("e/")
+                assert candidate.line().startswith("/app/e/")
                 leaders = iter(lambda: json.loads(observer.line())["value"], "second")
                 assert set(leaders) <= {None}
 
@@ -293,7 +306,7 @@ def screen():
 
 
 def test_program_has_the_terminal(subject, screen):
-    command = " ".join(argv(subject, "lock", "tty", "--ttl", "60s", "--"))
+    command = " ".join(argv(Local(subject.endpoints), "lock", "tty", "--ttl", "60s", "--"))
     screen.type(f"{command} sh -c 'echo re\"\"ady; exec sed -u s/^/got:/'\n")
     screen.expect("ready")
     screen.type("one\n")
@@ -313,7 +326,7 @@ def test_program_has_the_terminal(subject, screen):
 
 
 def test_program_in_a_pipeline_gets_the_terminal_on_demand(subject, screen):
-    command = " ".join(argv(subject, "lock", "pipeline", "--"))
+    command = " ".join(argv(Local(subject.endpoints), "lock", "pipeline", "--"))
     screen.type(f"{command} sh -c 'echo re\"\"ady; read line; echo got:$line' | cat\n")
     screen.expect("ready")
     screen.type("one\n")
@@ -361,19 +374,13 @@ def test_completion_scripts_load(shell, load, tmp_path):
     assert (done.returncode, done.stderr) == (0, "")
 
 
-def test_examples_of_the_help_run(subject, tmp_path):
-    """Runs them as they are typed. Only the address of the server is added."""
-    program = tmp_path / "witan"
-    program.write_text(f'#!/bin/sh\ncommand=$1\nshift\nexec {harness.require_witan()} "$command"'
-                       f' --endpoints {subject.endpoints} "$@"\n')
-    program.chmod(0o755)
-    path = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+def test_examples_of_the_help_run(recommended, app):
     count = 0
     for command in ("put", "get", "watch", "delete", "lock", "elect", "services"):
         text = subprocess.run([harness.require_witan(), command, "--help"], capture_output=True, text=True).stdout
         for example in re.findall(r"^  (witan .*)$", text.partition("Examples:")[2], flags=re.M):
-            done = subprocess.run(["timeout", "2", "bash", "-c", example], env=os.environ | path, capture_output=True,
-                                  stdin=subprocess.DEVNULL, text=True, cwd=tmp_path)
+            host = recommended.operator if "--problems" in example else app
+            done = host.execute("timeout", "2", "bash", "-c", example, code=None)
             assert done.returncode in (0, 124), (example, done.stdout, done.stderr)  # 124: it runs until Ctrl-C
             assert "witan: " not in done.stderr, (example, done.stderr)
             count += 1

@@ -10,6 +10,7 @@ import consul_agents
 import harness
 import zk_client as zk
 from console_calls import ask, b64, decoded, put
+from recommended import ETCD_PORT
 from waiting import eventually
 
 EPHEMERAL_SEQUENTIAL = 3
@@ -111,22 +112,26 @@ def test_session_through_an_agent_has_its_token_and_the_agents_node(make_consul,
         agent.dispose()
 
 
-def test_holder_is_shown_only_with_a_right(callers):
-    alice, stranger = callers.new("alice", b"/locks/"), callers.new("stranger", b"/other/")
-    reader = callers.new("reader", b"/locks/", b"/consul/", kind=access.READ)
-    lease, session = etcd_lock(alice), consul_lock(callers.root)
-    assert holders(stranger) == {}
-    assert holders(reader)[lease]["user"] == "user alice"
-    assert holders(reader)[session] == {"kind": "consul", "hidden": True}
+def test_holder_is_shown_only_with_a_right(recommended):
+    rights = {"admin": ["--admin"], "alice": ["--write=/locks/"], "stranger": ["--write=/other/"],
+              "reader": ["--read=/locks/", "--read=/consul/"], "team": ["--write=/consul/locks/", "--sessions"]}
+    admin, alice, stranger, reader, team = (recommended.grant(name, *flags) for name, flags in rights.items())
+    assert "main.js" in alice.https(ETCD_PORT, "GET", "/ui/").text
+    assert admin.console("cluster").json["status"]["healthy"]
+    lease, session = etcd_lock(alice.etcd()), team.consul("PUT", "/v1/session/create").json["ID"]
+    assert team.consul("PUT", f"/v1/kv/locks/a?acquire={session}").json
+    assert stranger.console("recipes", kind="locks").json["holders"] == {}
+    seen = reader.console("recipes", kind="locks").json["holders"]
+    assert seen[lease]["user"] == "user alice" and seen[lease]["address"].startswith(alice.address + ":")
+    assert seen[session] == {"kind": "consul", "hidden": True}
 
     def listed_user(caller):
-        return console(caller, "sessions", kind="etcd").json["holders"][lease].get("user")
+        return caller.console("sessions", kind="etcd").json["holders"][lease].get("user")
 
-    assert [listed_user(one) for one in (callers.root, alice, reader)] == ["user alice", "user alice", None]
-    assert console(stranger, "sessions", kind="etcd").status == 403
-    callers.root.call("UserDelete", name="alice")
-    callers.root.call("RoleDelete", role="alice")
-    assert listed_user(callers.new("alice", b"/locks/")) is None
+    assert [listed_user(one) for one in (admin, alice, reader)] == ["user alice", "user alice", None]
+    assert stranger.console("sessions", kind="etcd").status == 403
+    admin.witan("grant", "alice", "--revoke")
+    assert listed_user(recommended.grant("alice", "--write=/locks/", host="successor")) is None
 
 
 def test_end_needs_the_rights_of_the_api_and_is_audited(callers, tmp_path):

@@ -4,7 +4,6 @@ import base64
 import json
 import re
 
-import access
 import client
 import consul_server
 import failing_applications
@@ -22,8 +21,12 @@ def listed(server, *words):
     return [json.loads(line) for line in witan("list", *words, "--json", endpoints=server.endpoint).splitlines()]
 
 
-def failing(server, token=None):
-    found = ask(server.endpoint, "recipes", {"kind": "failing"}, token).json["found"]
+def listed_on(machine, *words):
+    return [json.loads(line) for line in machine.witan("list", *words, "--json").splitlines()]
+
+
+def failing(server):
+    found = ask(server.endpoint, "recipes", {"kind": "failing"}).json["found"]
     return [{"name": base64.b64decode(one["name"]).decode(), "problems": one["problems"], **one["figures"]}
             for one in found]
 
@@ -58,9 +61,10 @@ def test_commands_console_and_metrics_agree_before_and_after_a_repair(tmp_path):
         assert failing(server) == [] and listed(server, "placements")[0]["problems"] == []
 
 
-def test_locks_of_all_three_apis_have_their_oldest_client_as_holder(make_consul):
-    server = make_consul()[0]
-    with client.Client(server.endpoint) as etcd, zk.connect(server.zookeeper_listen) as zookeeper:
+def test_locks_of_all_three_apis_have_their_oldest_client_as_holder(recommended):
+    prefixes = (f"--write=/{name}" for name in ("lock/", "leader", "group/", "zk/", "consul/job"))
+    operator, app = recommended.operator, recommended.grant("app", *prefixes, "--sessions")
+    with app.etcd() as etcd, app.zookeeper() as zookeeper:
         for lease in (0xB, 0xA, 0xC):
             etcd.call("LeaseGrant", TTL=600, ID=lease)
             etcd.put(b"/lock/%x" % lease, lease=lease)
@@ -69,19 +73,19 @@ def test_locks_of_all_three_apis_have_their_oldest_client_as_holder(make_consul)
         etcd.put(b"/group/a", b"host:1\n", lease=0xA)
         zookeeper.value(zk.create("/zk"))
         zookeeper.value(zk.create("/zk/lock-", flags=EPHEMERAL_SEQUENTIAL))
-        session = server.put("/v1/session/create", {"Checks": []}).json["ID"]
-        server.put(f"/v1/kv/job?acquire={session}")
-        assert [(row["name"], row["kind"], row["clients"], row["holder"]) for row in listed(server, "locks")] == [
+        session = app.consul("PUT", "/v1/session/create", {"Checks": []}).json["ID"]
+        assert app.consul("PUT", f"/v1/kv/job?acquire={session}").json
+        assert [(row["name"], row["kind"], row["clients"], row["holder"]) for row in listed_on(operator, "locks")] == [
             ("/consul/job", "consul", 1, session),
             ("/leader\x1b[2J", "election", 1, "a"),
             ("/lock", "lock", 3, "b"),
             ("/zk", "zookeeper", 1, f"{zookeeper.session:x}"),
         ]
-        assert [row["name"] for row in listed(server, "locks", "/consul/")] == ["/consul/job"]
-        assert listed(server, "groups") == [{"name": "/group", "members": 1}]
-        table = witan("list", "locks", endpoints=server.endpoint)
+        assert [row["name"] for row in listed_on(operator, "locks", "/consul/")] == ["/consul/job"]
+        assert listed_on(operator, "groups") == [{"name": "/group", "members": 1}]
+        table = operator.witan("list", "locks")
         assert r"/leader\x1b[2J" in table and r"host\xff" in table
-        assert {"a", "b", "c"} <= {row["lease"] for row in listed(server, "leases")}
+        assert {"a", "b", "c"} <= {row["lease"] for row in listed_on(operator, "leases")}
 
 
 def test_lists_span_pages_and_work_on_etcd_too(subject, reference):
@@ -102,16 +106,17 @@ def test_lists_span_pages_and_work_on_etcd_too(subject, reference):
         assert [row["first_key"] for row in listed(server, "leases", "/q/")] == ["/q/state/tasks/0-0"]
 
 
-def test_user_sees_only_its_own_applications_and_learns_what_is_left_out(tmp_path):
-    with access.secured(tmp_path) as callers:
-        server, alice = callers.server, callers.new("alice", b"/a/")
-        for queue in (b"/a/q", b"/secret/q"):
-            callers.root.put(queue + b"/state/tasks/1", FAILED_TASK)
-        assert [row["name"] for row in failing(server, alice.token)] == ["/a/q"]
-        assert [row["name"] for row in listed(server, "queues", "/a/", "--token", alice.token)] == ["/a/q"]
-        as_alice = ("--token", alice.token, "--endpoints", server.endpoint)
-        assert "name a prefix" in witan("list", "queues", *as_alice, code=1)
-        assert "Consul's locks are left out" in run_witan("list", "locks", "/a/", *as_alice, code=0).stderr
+def test_user_sees_only_its_own_applications_and_learns_what_is_left_out(recommended, shop):
+    for name in ("/shop", "/secret"):
+        recommended.operator.witan("put", f"{name}/q/state/tasks/1", stdin=FAILED_TASK)
+    assert [base64.b64decode(row["name"]) for row in shop.console("recipes", kind="failing").json["found"]] == [
+        b"/shop/q"]
+    shop.witan("placement", "create", "/shop/db", "--partitions", 1)
+    shop.witan("config", "push", "/shop/limits", "-", stdin="1")
+    for kind, name in {"queues": "/shop/q", "placements": "/shop/db", "configurations": "/shop/limits"}.items():
+        assert [row["name"] for row in listed_on(shop, kind, "/shop/")] == [name]
+    assert "name a prefix" in shop.witan("list", "queues", code=1)
+    assert "Consul's locks are left out" in shop.execute("witan", "list", "locks", "/shop/").stderr
 
 
 def test_list_without_a_server_is_an_error_and_not_empty():

@@ -7,58 +7,9 @@ import time
 
 import pytest
 
-import harness
 import machine_faults
 from machines import READY, SEED
-from page_terminal import read_page
 from waiting import eventually
-
-KAZOO = """
-import re, kazoo.client
-field = dict(re.findall(r'^(\\w+) = "(.*)"$', open("shop.context").read(), re.M))
-client = kazoo.client.KazooClient(field["zookeeper"], use_ssl=True, ca="shop.context",
-                                  auth_data=[("digest", field["user"] + ":" + field["password"])])
-client.start()
-print(client.get("/shop/greeting")[0])
-"""
-
-
-def test_tutorial_makes_a_closed_cluster_for_all_three_apis(machine_network):
-    operator, members = machine_network.operator, machine_network.add("n1", "n2", "n3")
-    machine_network.publish(members)
-    steps = read_page((harness.REPOSITORY / "docs/learn/tutorial.md").read_text())[1]
-    shell = 'scp() { cp -p "$1" "../${2%:}"; }; '
-    for step in [step for step in steps if step.section == "Run it on real machines"]:
-        if step.command.startswith("witan serve"):
-            for member in members:
-                member.start(step.command)
-        elif step.command.startswith("eval"):
-            shell += step.command + "; "
-        else:
-            output = (operator.retry if step.command == "witan status" else operator.run)(shell + step.command)
-            for line in step.expected:
-                assert re.search(re.escape(line).replace("…", ".*"), output), output
-    (operator.folder / "read.py").write_text(KAZOO)
-    assert "hello" in operator.run("/usr/bin/python3 read.py")
-    assert operator.run("witan consul kv get shop/colour") == "blue\n"
-    assert "permission denied" in operator.run("witan put /other x --context shop.context", 1)
-    stranger = f"--endpoints {SEED}:2379 --cacert shop.context"
-    assert "user name is empty" in operator.run(f"witan get /shop/greeting {stranger}", 1)
-    assert "ok" in operator.run(f"curl -sf {members[0].address}:2381/readyz")
-    assert "connected to member n2 at" in members[0].log()
-
-
-@pytest.mark.long
-def test_agent_needs_only_its_context(machine_network):
-    operator, _ = machine_network.operator, machine_network.found()
-    (worker,) = machine_network.add("worker")
-    worker.site.run("ip link add containers type bridge", "ip address add 172.30.0.1/16 dev containers",
-                    "ip link set containers up")
-    operator.run("witan grant worker --agent --register shop --file ../worker/worker.context")
-    (worker.folder / "shop.hcl").write_text('service { name = "shop" port = 80 }')
-    worker.start("witan agent --context worker.context --consul-definitions shop.hcl")
-    eventually(lambda: worker.address in worker.run("dig @127.0.0.1 -p 8600 +short shop.service.consul", None))
-    assert "denied" in worker.run("witan consul kv put a b", 1)
 
 
 @pytest.mark.long

@@ -12,6 +12,7 @@ import pytest
 import access
 import harness
 from commands import witan
+from machines import READY
 from waiting import eventually
 
 
@@ -23,7 +24,7 @@ def listed(cluster):
     return {row["name"]: row for row in map(json.loads, member(cluster, "list", "--json").splitlines())}
 
 
-@pytest.mark.parametrize("kind", ["witan", "etcd"])
+@pytest.mark.parametrize("kind", [*harness.in_long_run("witan"), "etcd"])
 def test_member_is_added_promoted_moved_and_removed(make_cluster, kind):
     cluster = make_cluster(1, kind, heartbeat_ms=50, election_ms=500)
     joiner = cluster.new_member("it's")
@@ -43,6 +44,26 @@ def test_member_is_added_promoted_moved_and_removed(make_cluster, kind):
     remove = (harness.require_witan(), "member", "remove", "it's", "--json", "--endpoints", cluster[0].endpoint)
     assert json.loads(eventually(lambda: access.run(*remove).stdout))["id"] == waiting["id"]
     assert list(listed(cluster)) == ["n1"]
+
+
+def test_operator_promotes_a_spare_hands_over_removes_it_and_brings_it_back(make_recommended):
+    cluster = make_recommended()
+    operator, (second,) = cluster.operator, cluster.add_members("n2")
+    second.serve("--spare")
+    second.logs(READY)
+    assert operator.retry("witan member can-stop n2") == "n2 can stop\n"
+    operator.retry("witan member promote n2")
+    cluster.settles()
+    operator.witan("member", "update", "n2", "--peer-urls", f"{second.address}:2380")
+    assert "\tn2\tvoter\t" in operator.witan("member", "list")
+    operator.witan("consul", "operator", "raft", "transfer-leader")
+    assert cluster.leader() is second
+    operator.retry("witan member remove n2")
+    second.logs("this server was removed")
+    operator.retry(f"witan member add n2 --learner --peer-urls {second.address}:2380")
+    eventually(lambda: "\tn2\t" in operator.witan("member", "list"), 60)
+    remove_peer = ("consul", "operator", "raft", "remove-peer", f"-address={second.address}:2380")
+    assert "with `witan member`" in operator.witan(*remove_peer, code=1)
 
 
 def test_mistakes_are_explained(subject):
@@ -84,17 +105,18 @@ def test_list_needs_no_quorum_but_a_backup_does(make_cluster, tmp_path):
     assert os.listdir(tmp_path / "backups") == ["a"] and (tmp_path / "backups/a").read_text() == "earlier"
 
 
-def test_backup_is_private_and_replaces_only_regular_files(subject, tmp_path):
-    endpoints = ("--endpoints", subject[0].endpoint)
-    revision = int(json.loads(witan("put", "k", "v", "--json", *endpoints))["revision"])
+def test_backup_is_private_and_replaces_only_regular_files(recommended, shop, tmp_path):
+    keeper = recommended.grant("keeper", "--backup")
+    revision = int(json.loads(shop.witan("put", "/shop/k", "v", "--json"))["revision"])
     (tmp_path / "a").write_text("earlier")
-    report = json.loads(witan("backup", tmp_path / "a", "--json", *endpoints))
+    report = json.loads(keeper.witan("backup", tmp_path / "a", "--json"))
     assert (report["format"], report["bytes"]) == ("witan", (tmp_path / "a").stat().st_size)
     assert report["revision"] >= revision and (tmp_path / "a").stat().st_mode & 0o777 == 0o600
     assert "the file is whole" in witan("restore", tmp_path / "a", "--dry-run")
     assert "witan restore" in witan("import", "etcd", tmp_path / "a", "--dry-run", code=1)
-    assert "no regular file" in witan("backup", tmp_path, *endpoints, code=1)
-    assert "none/a" in witan("backup", tmp_path / "none/a", *endpoints, code=1)
+    assert "permission denied" in shop.witan("backup", tmp_path / "b", code=1)
+    assert "no regular file" in keeper.witan("backup", tmp_path, code=1)
+    assert "none/a" in keeper.witan("backup", tmp_path / "none/a", code=1)
 
 
 def test_full_disk_leaves_no_file(subject, tmp_path):

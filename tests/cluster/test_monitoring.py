@@ -47,23 +47,38 @@ def use_all_apis(server):
     library_package.run("dig", f"@{host}", "-p", port, "+tries=1", "+time=20", "consul.service.consul")
 
 
-def test_each_api_has_latencies_without_the_requests_that_wait(make_consul):
-    server = make_consul()[0]
-    use_all_apis(server)
-    server.get(f"/v1/kv/a?index={server.get('/v1/kv/a').index}&wait=10ms")
-    page = consul_server.call(server.endpoint, "GET", "/metrics").text
+def test_each_api_has_latencies_without_the_requests_that_wait(recommended):
+    app, (member,) = recommended.grant("app", "--write", "/consul/a"), recommended.members
+    member.restart()  # so that the operator's requests do not count
+    with app.etcd() as etcd, app.zookeeper() as zookeeper:
+        etcd.put(b"/consul/a", b"1")
+        etcd.get(b"/consul/a")
+        zookeeper.value(zk.set_data("/consul/a"))
+        zookeeper.value(zk.get_data("/consul/a"))
+    assert app.consul("PUT", "/v1/kv/a", "1").json
+    app.consul("GET", f"/v1/kv/a?index={app.consul('GET', '/v1/kv/a').index}&wait=10ms")
+    member.run("dig @127.0.0.1 -p 8600 +tries=1 +time=20 consul.service.consul")
+    page = app.metrics().text
     counts = re.findall(r'witan_request_duration_seconds_count\{api="(\w+)",operation="(\w+)"\} (\d+)', page)
     counts = {(api, operation): int(count) for api, operation, count in counts}
     assert counts.pop(("zookeeper", "write")) in (1, 2)  # with the end of the session
     assert counts == {
+        ("etcd", "Authenticate"): 1,
         ("etcd", "Put"): 1,
         ("etcd", "Range"): 1,
-        ("zookeeper", "read"): 1,
+        ("zookeeper", "read"): 2,  # with the login
         ("consul", "write"): 1,
-        ("consul", "read"): 2,
+        ("consul", "read"): 1,
         ("dns", "query"): 1,
     }
-    assert "/a" not in page and "127.0.0.1" not in page, "/metrics needs no user, so it names no key and no client"
+    assert "/a" not in page and app.address not in page, "/metrics needs no user, so it names no key and no client"
+
+
+def test_probes_and_words_need_no_rights(recommended, shop):
+    assert [shop.metrics(path=path).status for path in ("/livez", "/readyz")] == [200, 200]
+    assert "Mode: " in shop.witan("zookeeper-word", "srvr", shop.field("zookeeper"), "-Dzookeeper.client.secure=true",
+                                  "-Dzookeeper.ssl.trustStore.location=shop.context",
+                                  "-Dzookeeper.ssl.trustStore.type=PEM")
 
 
 def test_slow_disk_is_named_by_the_log_and_by_both_verdicts(make_cluster, faults, tmp_path):

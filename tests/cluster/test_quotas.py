@@ -6,7 +6,6 @@ import shutil
 
 import pytest
 
-import access
 import consul_server
 import zk_client as zk
 from client import Client
@@ -31,21 +30,23 @@ def listed(server, *flags):
     return [json.loads(line) for line in quota(server, "list", "--json", *flags).splitlines()]
 
 
-def test_full_prefix_refuses_the_growth_of_each_api(server):
-    server.put("/v1/kv/shop/a", "1")
-    quota(server, "set", "/consul/shop/", "--keys", "1", "--bytes", "1KiB")
-    with Client(server.endpoint) as etcd, zk.connect(server.zookeeper_listen) as zookeeper:
+def test_full_prefix_refuses_the_growth_of_each_api(recommended):
+    app = recommended.grant("app", "--write", "/consul/shop")
+    assert app.consul("PUT", "/v1/kv/shop/a", "1").json
+    recommended.operator.witan("quota", "set", "/consul/shop/", "--keys", "1", "--bytes", "1KiB")
+    with app.etcd() as etcd, app.zookeeper() as zookeeper:
         assert "prefix with a quota" in etcd.refusal("Put", key=b"/consul/shop/b")[1]
         assert zookeeper.error(zk.create("/consul/shop/b")) == QUOTA_EXCEEDED
         assert zookeeper.error(zk.set_data("/consul/shop/a", bytes(1024))) == QUOTA_EXCEEDED
-        refused = server.call("PUT", "/v1/kv/shop/b", "2")
+        refused = app.consul("PUT", "/v1/kv/shop/b", "2")
         assert refused.status == 500 and "quota of a prefix" in refused.text
 
         etcd.put(b"/consul/shopping")
         zookeeper.value(zk.multi([zk.create("/consul/shop/b"), zk.delete("/consul/shop/a")]))
         assert etcd.delete(b"/consul/shop/b").deleted == 1
-        server.put("/v1/kv/shop/c", "3")
-    assert listed(server) == [{"prefix": "/consul/shop/", "bytes": 15, "keys": 1, "max_bytes": 1024, "max_keys": 1}]
+        assert app.consul("PUT", "/v1/kv/shop/c", "3").json
+    assert json.loads(app.witan("quota", "list", "--json")) == {
+        "prefix": "/consul/shop/", "bytes": 15, "keys": 1, "max_bytes": 1024, "max_keys": 1}
 
 
 def test_quota_survives_a_restart_and_can_be_replaced_and_removed(server):
@@ -80,14 +81,13 @@ def test_quota_needs_its_feature_level(tmp_path):
         assert "needs feature level 8" in quota(cluster[0], "set", "/a/", "--keys", "1", code=1)
 
 
-def test_only_root_sets_quotas_and_users_see_their_own(tmp_path):
-    with access.secured(tmp_path) as callers:
-        callers.new("ann", b"/a/")
-        root, ann = (f"--user={name}:{access.password_of(name)}" for name in ("root", "ann"))
-        for prefix in ("/", "/a/", "/b/"):
-            quota(callers.server, "set", prefix, "--keys", "5", root)
-        assert "permission denied" in quota(callers.server, "remove", "/a/", ann, code=1)
-        assert [one["prefix"] for one in listed(callers.server, ann)] == ["/a/"]
+def test_only_the_operator_sets_quotas_and_applications_see_their_own(recommended, shop):
+    for prefix in ("/s", "/shop/", "/b/"):
+        recommended.operator.witan("quota", "set", prefix, "--keys", "5")
+    assert "permission denied" in shop.witan("quota", "remove", "/shop/", code=1)
+    assert json.loads(shop.witan("quota", "list", "--json"))["prefix"] == "/shop/"
+    recommended.operator.witan("quota", "remove", "/shop/")
+    assert shop.witan("quota", "list", "--json") == ""
 
 
 def test_quota_is_restored_from_a_backup(server, tmp_path):

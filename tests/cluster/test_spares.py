@@ -13,6 +13,7 @@ import harness
 import metrics_page
 from commands import run_witan, witan
 from console_calls import ask
+from machines import READY
 from waiting import eventually
 
 HANGING_SYNC = """
@@ -30,11 +31,6 @@ def status(cluster):
     return json.loads(run_witan("status", "--json", endpoints=cluster.endpoints).stdout)
 
 
-def roles(cluster):
-    return {each["name"]: each["role"].replace("leader", "follower") for each in status(cluster)["members"]
-            if each["name"]}
-
-
 def join(cluster, name, *flags, through=0):
     server = cluster.new_member(name)
     server.initial_state = "new"
@@ -44,27 +40,44 @@ def join(cluster, name, *flags, through=0):
 
 
 @pytest.mark.long
-def test_members_join_and_a_spare_replaces_a_dead_one(tmp_path):
+def test_spare_of_the_same_zone_replaces_a_dead_member(make_recommended):
+    cluster = make_recommended()
+    shop = cluster.grant("shop", "--write", "/shop/")
+    shop.witan("put", "/shop/k", "v")
+
+    def roles():
+        found = json.loads(cluster.operator.witan("status", "--json", code=None))["members"]
+        return {each["name"]: each["role"].replace("leader", "follower") for each in found if each["name"]}
+
+    second, third = cluster.add_members("n2", "n3")
+    second.serve("--zone=b")
+    third.serve("--leader-priority=1")
+    cluster.settles()
+    for spare, zone in zip(cluster.add_members("far", "near"), "ab", strict=True):
+        spare.serve(f"--spare --zone={zone} --replace-after=8s")
+        spare.logs(READY)
+    eventually(lambda: cluster.leader() is third, 60)
+    voters = dict.fromkeys(("n1", "n2", "n3"), "follower")
+    assert roles() == voters | {"far": "spare", "near": "spare"}
+
+    second.kill()
+    voters["near"] = voters.pop("n2")
+    eventually(lambda: roles() == voters | {"far": "spare"}, 60)
+    second.serve()
+    second.logs("removed")
+    third.kill()
+    assert shop.witan("get", "/shop/k", "--timeout", "20s") == "v"
+
+
+@pytest.mark.long
+def test_members_with_the_key_join_through_any_member(tmp_path):
     witan("key", tmp_path / "key")
     key = f"--cluster-key-file={tmp_path}/key"
     with harness.Cluster("witan", 1, tmp_path, harness.Options(extra=(key,))) as cluster:
-        witan("put", "k", "v", endpoints=cluster.endpoints)
         stranger = join(cluster, "stranger")
-        second, third = join(cluster, "n2", key, "--zone=b"), join(cluster, "n3", key, "--leader-priority=1")
-        voters = dict.fromkeys(("n1", "n2", "n3"), "follower")
-        eventually(lambda: roles(cluster) == voters, 60)
-        for name, zone in (("far", "a"), ("near", "b")):
-            join(cluster, name, key, "--spare", f"--zone={zone}", "--replace-after=8s", through=2).wait_ready()
-        eventually(lambda: status(cluster)["leader"] == "n3", 60)
-        assert roles(cluster) == voters | {"far": "spare", "near": "spare"}
-
-        second.kill()
-        voters["near"] = voters.pop("n2")
-        eventually(lambda: roles(cluster) == voters | {"far": "spare"}, 60)
-        second.start().wait_exit(30)
-        assert "removed" in second.log_tail()
-        third.kill()
-        assert witan("get", "k", "--timeout", "20s", endpoints=cluster.endpoints) == "v"
+        join(cluster, "n2", key).wait_ready()
+        join(cluster, "n3", key, through=2)
+        eventually(lambda: status(cluster)["voters"] == 3, 60)
         assert stranger.wait_exit(60) == 1
 
 

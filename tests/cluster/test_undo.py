@@ -51,8 +51,8 @@ def kazoo(server, user):
         zk.close()
 
 
-def test_history_and_reads_of_the_past(member):
-    run = runner(member)
+def test_history_and_reads_of_the_past(recommended):
+    run = recommended.grant("past", "--write", "/past/").witan
     run("put", "/past/a", "1\x1b")
     run("put", "/past/a", "2" * 300)
     assert run("delete", "--prefix", "/past/") == "deleted 1 key\n"
@@ -93,53 +93,51 @@ def test_a_terminal_gets_the_way_back_and_a_question(member):
     assert "done: 1 key created" in on_terminal(way_back, "yes\n")
 
 
-def test_subtree_of_all_apis_returns_under_live_clients_and_access_control(tmp_path):
+def test_subtree_of_all_apis_returns_under_live_clients_and_access_control(make_recommended, stack, tmp_path):
     audit = tmp_path / "audit.log"
-    with access.secured(tmp_path, f"--audit-log={audit}", "--api-threads=7", size=3) as callers, \
-            contextlib.ExitStack() as stack:
-        app, server = callers.new("app", b"/consul/app"), callers.cluster[1]
-        callers.new("other", b"/consul/app")
-        run, zk = runner(server, "app"), stack.enter_context(kazoo(server, "app"))
-        app.put(b"/consul/app/etcd", b"\xff")
-        assert callers.root.consul("PUT", "kv/app/flagged?flags=42", "c").json
-        acl = [make_digest_acl("app", access.password_of("app"), all=True), make_acl("ip", "10.0.0.1", read=True)]
-        zk.create("/consul/app/secret", None, acl)
-        zk.create("/consul/app/queue/n", sequence=True, makepath=True)
+    cluster = make_recommended(3, f"--audit-log={audit} --api-threads=7")
+    host, other = (cluster.grant(name, "--write", "/consul/app/", "--sessions") for name in ("app", "other"))
+    run, app, zk = host.witan, host.etcd(), host.kazoo()
+    app.put(b"/consul/app/etcd", b"\xff")
+    assert host.consul("PUT", "/v1/kv/app/flagged?flags=42", "c").json
+    acl = [make_digest_acl("app", host.field("password"), all=True), make_acl("ip", "10.0.0.1", read=True)]
+    zk.create("/consul/app/secret", None, acl)
+    zk.create("/consul/app/queue/n", sequence=True, makepath=True)
 
-        def take_locks():
-            session = callers.root.consul("PUT", "session/create", {"LockDelay": "0s"}).json["ID"]
-            assert callers.root.consul("PUT", f"kv/app/leader?acquire={session}", session).json
-            held = app.call("Lock", name=b"/consul/app/mutex", lease=app.call("LeaseGrant", TTL=300).ID).key
-            lock = zk.Lock("/consul/app/zk-lock")
-            assert lock.acquire(timeout=20)
-            return session, [held], [lock.node]
+    def take_locks():
+        session = host.consul("PUT", "/v1/session/create", {"LockDelay": "0s"}).json["ID"]
+        assert host.consul("PUT", f"/v1/kv/app/leader?acquire={session}", session).json
+        held = app.call("Lock", name=b"/consul/app/mutex", lease=app.call("LeaseGrant", TTL=300).ID).key
+        lock = zk.Lock("/consul/app/zk-lock")
+        assert lock.acquire(timeout=20)
+        return session, [held], [lock.node]
 
-        take_locks()
-        before = delete(run, "/consul/app/")
-        holders = take_locks()
-        created = threading.Event()
-        assert not zk.exists("/consul/app/secret", lambda _: created.set())
-        watch = stack.enter_context(app.watch())
-        watch.create(b"/consul/app/etcd")
+    take_locks()
+    before = delete(run, "/consul/app/")
+    holders = take_locks()
+    created = threading.Event()
+    assert not zk.exists("/consul/app/secret", lambda _: created.set())
+    watch = stack.enter_context(app.watch())
+    watch.create(b"/consul/app/etcd")
 
-        assert "permission denied" in runner(server, "other")("undo", "/consul/app/", "--to", before, "--yes", code=1)
-        assert "permission denied" in run("history", "/consul/", code=1)
-        assert "add --yes" in run("undo", "/consul/app/", "--to", before)
-        assert "Undo" not in "".join(line for line in audit.read_text().splitlines() if "other" not in line)
-        report = objects(run("undo", "/consul/app/", "--to", before, "--yes", "--json"))[-1]
-        assert (report["applied"], report["leased"], report["lock"]) == (True, 4, 1)
+    assert "permission denied" in other.witan("undo", "/consul/app/", "--to", before, "--yes", code=1)
+    assert "permission denied" in run("history", "/consul/", code=1)
+    assert "add --yes" in run("undo", "/consul/app/", "--to", before)
+    assert "Undo" not in "".join(line for line in audit.read_text().splitlines() if "other" not in line)
+    report = objects(run("undo", "/consul/app/", "--to", before, "--yes", "--json"))[-1]
+    assert (report["applied"], report["leased"], report["lock"]) == (True, 4, 1)
 
-        assert created.wait(20) and watch.events(1)[0].kv.value == b"\xff"
-        assert zk.get("/consul/app/secret")[0] is None and zk.get_acls("/consul/app/secret")[0] == acl
-        assert callers.root.consul("GET", "kv/app/flagged").json[0]["Flags"] == 42
-        assert zk.create("/consul/app/queue/n", sequence=True) > "/consul/app/queue/n0000000000"
-        assert holders == (callers.root.consul("GET", "kv/app/leader").json[0]["Session"],
-                           [kv.key for kv in app.prefix(b"/consul/app/mutex/").kvs],
-                           zk.get_children("/consul/app/zk-lock"))
-        eventually(lambda: f"/consul/app/ to revision {before}" in audit.read_text())
+    assert created.wait(20) and watch.events(1)[0].kv.value == b"\xff"
+    assert zk.get("/consul/app/secret")[0] is None and zk.get_acls("/consul/app/secret")[0] == acl
+    assert host.consul("GET", "/v1/kv/app/flagged").json[0]["Flags"] == 42
+    assert zk.create("/consul/app/queue/n", sequence=True) > "/consul/app/queue/n0000000000"
+    assert holders == (host.consul("GET", "/v1/kv/app/leader").json[0]["Session"],
+                       [kv.key for kv in app.prefix(b"/consul/app/mutex/").kvs],
+                       zk.get_children("/consul/app/zk-lock"))
+    eventually(lambda: f"/consul/app/ to revision {before}" in audit.read_text())
 
-        run("undo", "/consul/app/", "--to", report["before"], "--yes")
-        assert callers.root.consul("GET", "kv/app/flagged").status == 404
+    run("undo", "/consul/app/", "--to", report["before"], "--yes")
+    assert host.consul("GET", "/v1/kv/app/flagged").status == 404
 
 
 def test_a_reader_undoes_nothing(tmp_path):

@@ -1,6 +1,5 @@
 """The client agent with real members: their deaths, their outages, and its own restarts."""
 
-import concurrent.futures
 import json
 import signal
 import subprocess
@@ -10,7 +9,9 @@ import pytest
 
 import harness
 from client_agents import Agent, ConsulAgent
+from consul_server import call
 from dns_queries import dig
+from machines import READY
 from waiting import eventually
 
 # The lease of an agent, and the time in which it may report again.
@@ -46,24 +47,67 @@ def holder(server):
     return response.json[0].get("Session")
 
 
-def test_agent_outlasts_the_death_of_each_member(make_consul, run, tmp_path):
-    members = make_consul(3)
-    agent = run(Agent("a1", tmp_path / "a1", members[0].endpoint))
-    agent.put("/v1/agent/service/register", {"Name": "web", "Check": {"TCP": agent.consul_listen, "Interval": "1s"}})
-    eventually(lambda: passing(members[1], "web") == ["a1"])
-    session = hold_lock(agent)
-    agent.put("/v1/kv/news", "old")
+def start_agent(cluster, name):
+    """Returns a machine whose agent has only its context. Consul's commands there use the agent."""
+    worker = cluster.grant(name, "--agent", "--register=web", "--write=/consul/", "--sessions")
+    worker.site.run("ip link add containers type bridge", "ip address add 172.30.0.1/16 dev containers",
+                    "ip link set containers up")  # the agent must not publish this address
+    (worker.folder / "web.hcl").write_text('service { name = "web" check { tcp = "127.0.0.1:8500" interval = "1s" } }')
+    worker.start("witan agent --consul-definitions web.hcl")
+    worker.variables |= {"CONSUL_HTTP_ADDR": "127.0.0.1:8500", "CONSUL_HTTP_TOKEN": worker.field("token")}
+    worker.logs(READY)
+    eventually(lambda: resolves(worker, "web"), 60)
+    return worker
 
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        blocked = pool.submit(agent.get, f"/v1/kv/news?raw&index={agent.get('/v1/kv/news').index}")
-        for member in members.servers:
-            member.kill()
-            assert dig(agent.dns_port, "web.service.consul").data == ["A 127.0.0.9"]
-            eventually(lambda member=member: agent.call("PUT", "/v1/kv/alive", member.name).status == 200)
-            member.start().wait_ready()
-        agent.put("/v1/kv/news", "new")
-        assert blocked.result().text == "new"
-    assert holder(agent) == session
+
+def resolves(worker, service):
+    return worker.address in worker.run(f"dig @127.0.0.1 -p 8600 +short {service}.service.consul").split()
+
+
+def test_agent_outlasts_the_death_of_each_member(recommended_three):
+    worker = start_agent(recommended_three, "a1")
+
+    def ask(method, path, body=None):
+        with worker.site:
+            return call("127.0.0.1:8500", method, path, body, {"X-Consul-Token": worker.field("token")})
+
+    assert "denied" in worker.witan("consul", "kv", "put", "a", "b", env={"CONSUL_HTTP_TOKEN": ""}, code=1)
+    session = ask("PUT", "/v1/session/create").json["ID"]
+    assert ask("PUT", f"/v1/kv/leader?acquire={session}").json and ask("PUT", "/v1/kv/news", "old").json
+    blocked = worker.running("curl", "-s", "-H", f"X-Consul-Token: {worker.field('token')}",
+                             f"127.0.0.1:8500/v1/kv/news?raw&index={ask('GET', '/v1/kv/news').index}")
+    for member in recommended_three.members:
+        member.kill()
+        assert resolves(worker, "web")
+        worker.retry(f"witan consul kv put alive {member.name}")
+        member.serve()
+        member.logs(READY)
+    assert ask("PUT", "/v1/kv/news", "new").json
+    assert blocked.line(30) == "new"
+    assert ask("GET", "/v1/kv/leader").json[0]["Session"] == session
+
+
+def test_commands_operate_an_agent_until_it_leaves(recommended_three):
+    operator, worker = recommended_three.operator, start_agent(recommended_three, "a2")
+    admin = recommended_three.grant("admin", "--admin")
+
+    def at_agent(*words, code=0):
+        return worker.witan("consul", *words, code=code, env={"CONSUL_HTTP_TOKEN": admin.field("token")})
+
+    worker.witan("consul", "maint", "-enable")
+    eventually(lambda: not resolves(worker, "web"))
+    worker.witan("consul", "maint", "-disable")
+    (worker.folder / "web.hcl").write_text('service { name = "web" tags = ["new"] }')
+    at_agent("reload")
+    eventually(lambda: resolves(worker, "new.web"))
+    at_agent("acl", "set-agent-token", "dns", recommended_three.grant("blind").field("token"))
+    eventually(lambda: not resolves(worker, "web"))
+    assert "blocked by agent configuration" in at_agent("join", recommended_three.seed, code=1)
+    event = operator.witan("consul", "event", "-name=deploy", "-node=a2").split()[-1]
+    assert event in at_agent("watch", "-type=event")
+    assert "\na2 " in operator.witan("consul", "members")
+    at_agent("leave")
+    assert worker.process.wait(30) == 0 and "\na2 " not in operator.witan("consul", "members")
 
 
 @pytest.mark.parametrize("size,how", [(3, "killed"), (1, "frozen")])
@@ -95,16 +139,21 @@ def test_outage_of_the_members_ends_no_session(make_consul, run, tmp_path, size,
     assert agent.get("/v1/health/service/web").json == before
 
 
-def test_dead_agent_fails_its_node_and_frees_its_lock(make_consul, run, tmp_path):
-    [member] = make_consul().servers
-    agent = run(Agent("a1", tmp_path / "a1", member.endpoint))
-    agent.put("/v1/agent/service/register", {"Name": "web"})
-    hold_lock(agent)
-    agent.kill()
-    eventually(lambda: holder(member) is None, FAILS_AFTER_S + 20)
-    assert dig(member.dns_port, "web.service.consul").status == "NXDOMAIN"
-    agent.start().wait_ready()
-    eventually(lambda: passing(member, "web") == ["a1"])
+def test_dead_agent_fails_its_node_and_frees_its_lock(recommended_three):
+    operator, (worker, gone) = recommended_three.operator, (start_agent(recommended_three, one) for one in ("a3", "a4"))
+    session = worker.consul("PUT", "/v1/session/create", {"Node": "a3"}).json["ID"]
+    worker.witan("consul", "kv", "put", "-acquire", f"-session={session}", "held")
+    gone.kill()
+    worker.kill()
+    eventually(lambda: "Session" not in operator.consul("GET", "/v1/kv/held").json[0], FAILS_AFTER_S + 20)
+    assert "a3" not in [one["Node"]["Node"] for one in operator.consul("GET", "/v1/health/service/web?passing").json]
+    eventually(lambda: "\na4 " in operator.witan("consul", "members", "-status=failed"))
+    operator.witan("consul", "force-leave", "a4")
+    assert "\na4 " not in operator.witan("consul", "members")
+    worker.start("witan agent --consul-definitions web.hcl")
+    worker.logs(READY)
+    eventually(lambda: resolves(worker, "web"))
+    assert gone.address not in worker.run("dig @127.0.0.1 -p 8600 +short web.service.consul").split()
 
 
 def test_reload_makes_the_catalog_equal_to_the_files(make_consul, run, tmp_path):

@@ -92,26 +92,53 @@ def test_a_negated_selector_gives_nothing_after_its_mapping_is_removed(server):
     assert "NodeIdentities" not in server.log_in(KEY.sign(groups=["guests"])).json
 
 
-def test_commands_bind_roles_policies_and_templates(server):
+def test_commands_bind_roles_policies_and_templates(recommended):
+    operator, job = recommended.operator, recommended.grant("job")
+
+    def acl(line, *more):
+        return operator.witan("consul", "acl", *line.split(), *more)
+
+    def as_job(line, code=0):
+        return job.witan("consul", *line.split(), "-token-file=token", code=code)
+
     config = OWN_KEYS | {"ClaimMappings": {"/org/team": "team"}, "ListClaimMappings": {"groups": "groups"}}
-    (server.directory / "method").write_text("\ufeff" + json.dumps(config, indent=1), newline="\r\n")
-    (server.directory / "jwt").write_text(f"\ufeff{KEY.sign(aud=None, org={'team': 'Blue'}, groups=['ops'])}\r\n")
+    (operator.folder / "method").write_text("\ufeff" + json.dumps(config, indent=1), newline="\r\n")
+    (job.folder / "jwt").write_text(f"\ufeff{KEY.sign(aud=None, org={'team': 'Blue'}, groups=['ops'])}\r\n")
+    assert "builtin/dns" in acl("templated-policy list")
     for line in ("auth-method create -name jobs -type jwt -config @method",
                  "auth-method update -name jobs -description d",
                  "policy create -name p", "role create -name team-blue -templated-policy builtin/dns"):
-        server.command("acl", *line.split())
+        acl(line)
     for selector, line in (("", "role -bind-name team-${value.team}"), ("dev in list.groups", "node -bind-name n"),
                            ("ops in list.groups", "policy -bind-name p"), ("", "role -bind-name missing"),
                            ("", "templated-policy -bind-name builtin/service -bind-vars name=${value.team}")):
-        server.command("acl", "binding-rule", "create", "-method=jobs", "-selector", selector,
-                       "-bind-type", *line.split())
-    server.command("login", "-method=jobs", "-bearer-token-file=jwt", "-token-sink-file=token", "-meta=a=b")
-    secret = (server.directory / "token").read_text()
-    shown = server.command("acl", "token", "read", "-self", token=secret)
+        acl(f"binding-rule create -method=jobs -bind-type {line} -selector", selector)
+    job.witan("consul", "login", "-method=jobs", "-bearer-token-file=jwt", "-token-sink-file=token", "-meta=a=b")
+    shown = as_job("acl token read -self")
     assert all(text in shown for text in ("team-blue", "- p\n", "builtin/service (Name: blue)", '{"a":"b"}'))
-    assert "Node Identities" not in shown and registers(server, secret, "blue") and not registers(server, secret)
-    server.command("logout", token=secret)
-    assert not registers(server, secret, "blue")
+    assert "Node Identities" not in shown and "403" in as_job("services register -name=web", 1)
+    as_job("services register -name=blue")
+    as_job("logout")
+    assert "403" in as_job("services register -name=blue", 1)
+
+
+def test_operator_changes_reads_lists_and_deletes_each_kind_of_record(recommended):
+    def acl(*words):
+        return recommended.operator.witan("consul", "acl", *words)
+
+    def new(field, *words):
+        return json.loads(acl(*words, "-format=json"))[field]
+
+    acl("auth-method", "create", "-name=m", "-type=jwt", "-config", json.dumps(OWN_KEYS))
+    ids = {"policy": new("ID", "policy", "create", "-name=q"),
+           "role": new("ID", "role", "create", "-name=r", "-policy-name=q"),
+           "token": new("AccessorID", "token", "clone", "-id", new("AccessorID", "token", "create", "-role-name=r")),
+           "binding-rule": new("ID", "binding-rule", "create", "-method=m", "-bind-type=role", "-bind-name=r")}
+    for kind, flag in [*((kind, f"-id={one}") for kind, one in reversed(ids.items())), ("auth-method", "-name=m")]:
+        acl(kind, "update", flag, "-description=edited")
+        assert "edited" in acl(kind, "read", flag) and "edited" in acl(kind, "list")
+        acl(kind, "delete", flag)
+        assert "edited" not in acl(kind, "list")
 
 
 @pytest.mark.parametrize("kind", ["JWKS", "OIDCDiscovery"])

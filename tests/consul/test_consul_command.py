@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 import harness
-from consul_commands import Agent
+from consul_commands import Agent, Granted
 from consul_server import call
 from waiting import eventually
 
@@ -18,6 +18,12 @@ def agent(tmp_path_factory):
     with Agent(tmp_path_factory.mktemp("consul")) as running:
         running.start("-dev", "-node", "one").wait()
         yield running
+
+
+@pytest.fixture(scope="module")
+def app(recommended):
+    return Granted(recommended.grant("app", "--write=/consul/k", "--write=/consul/limit", "--sessions",
+                                     "--register=web", "--register=db", "--discover=*"))
 
 
 def test_dev_agent_of_py_consul_registers_its_services_and_removes_its_data(tmp_path):
@@ -80,56 +86,57 @@ def test_usage_errors_have_the_exit_codes_of_consul(agent):
     assert subprocess.check_output([harness.require_witan(), "consul", "version"]).startswith(b"Consul v1.")
 
 
-def test_kv_commands(agent):
-    assert agent.run("kv", "put", "-flags=7", "k/a b?", "1") == "Success! Data written to: k/a b?\n"
-    agent.run("kv", "put", "k/d/e", "-", stdin="x\0y")
-    assert agent.run("kv", "get", "/k/a b?") == "1\n"
-    assert "\nFlags            7\n" in agent.run("kv", "get", "-detailed", "k/a b?")
-    assert agent.run("kv", "get", "-keys", "k/") == "k/a b?\nk/d/\n"
+def test_kv_commands(app):
+    assert app.run("kv", "put", "-flags=7", "k/a b?", "1") == "Success! Data written to: k/a b?\n"
+    app.run("kv", "put", "k/d/e", "-", stdin="x\0y")
+    assert app.run("kv", "get", "/k/a b?") == "1\n"
+    assert "\nFlags            7\n" in app.run("kv", "get", "-detailed", "k/a b?")
+    assert app.run("kv", "get", "-keys", "k/") == "k/a b?\nk/d/\n"
     stale = ("-cas", "-modify-index=1", "k/d/e")
-    assert agent.run("kv", "put", *stale, code=1) == "Error! Did not write to k/d/e: CAS failed\n"
-    assert agent.run("kv", "delete", *stale, code=1) == "Error! Did not delete key k/d/e: CAS failed\n"
-    exported = agent.run("kv", "export", "k")
+    assert app.run("kv", "put", *stale, code=1) == "Error! Did not write to k/d/e: CAS failed\n"
+    assert app.run("kv", "delete", *stale, code=1) == "Error! Did not delete key k/d/e: CAS failed\n"
+    exported = app.run("kv", "export", "k")
     entries = [{"key": "k/a b?", "flags": 7, "value": "MQ=="}, {"key": "k/d/e", "flags": 0, "value": "eAB5"}]
     assert exported == json.dumps(entries, indent="\t") + "\n"
-    assert agent.run("kv", "delete", "-recurse", "k") == "Success! Deleted keys with prefix: k\n"
-    assert agent.run("kv", "get", "k/d/e", code=1) == "Error! No key exists at: k/d/e\n"
-    assert agent.run("kv", "import", "-", stdin=exported) == "Imported: k/a b?\nImported: k/d/e\n"
-    assert agent.run("kv", "get", "-recurse", "k") == "k/a b?:1\nk/d/e:x\0y\n"
+    assert app.run("kv", "delete", "-recurse", "k") == "Success! Deleted keys with prefix: k\n"
+    assert app.run("kv", "get", "k/d/e", code=1) == "Error! No key exists at: k/d/e\n"
+    assert app.run("kv", "import", "-", stdin=exported) == "Imported: k/a b?\nImported: k/d/e\n"
+    assert app.run("kv", "get", "-recurse", "k") == "k/a b?:1\nk/d/e:x\0y\n"
 
 
-def test_catalog_and_services_commands(agent, tmp_path):
+def test_catalog_and_services_commands(app, tmp_path):
     file = tmp_path / "db.json"
     file.write_text('{"service": {"name": "db", "id": "db1", "enable_tag_override": true}}')
-    assert agent.run("services", "register", file) == "Registered service: db\n"
-    agent.run("services", "register", "-name=web", "-port=80", "-tag=b", "-tag=a", "-meta=k=v")
-    assert agent.get("agent/services").json["web"]["Meta"] == {"k": "v"}
-    assert agent.run("catalog", "services", "-tags") == "consul      \ndb          \nweb         a,b\n"
-    assert agent.run("catalog", "nodes", "-service=web").startswith("Node  ID        Address    DC\none   ")
-    assert agent.run("services", "deregister", file) == "Deregistered service: db1\n"
-    agent.run("services", "deregister", "-id=web")
-    assert agent.run("catalog", "services", "-node=one") == "consul\n"
-    assert agent.run("catalog", "datacenters") == "dc1\n"
-    agent.run("members", "-status=failed", code=2)
+    assert app.run("services", "register", file) == "Registered service: db\n"
+    app.run("services", "register", "-name=web", "-port=80", "-tag=b", "-tag=a", "-meta=k=v")
+    assert app.get("agent/services").json["web"]["Meta"] == {"k": "v"}
+    assert app.run("catalog", "services", "-tags") == "consul      \ndb          \nweb         a,b\n"
+    assert app.run("catalog", "nodes", "-service=web").split() == [
+        "Node", "ID", "Address", "DC", app.machine.address, app.machine.address, "dc1"]
+    assert app.run("services", "deregister", file) == "Deregistered service: db1\n"
+    app.run("services", "deregister", "-id=web")
+    assert app.run("catalog", "services", "-node=n1") == "consul\n"
+    assert app.run("catalog", "datacenters") == "dc1\n"
+    app.run("members", "-status=failed", code=2)
 
 
 @pytest.mark.parametrize("limit, flags", [(1, 0x2DDCCBC058A50C18), (2, 0xE0F69A2BAA414DE0)])
-def test_lock_admits_no_more_holders_than_its_limit(agent, limit, flags):
+def test_lock_admits_no_more_holders_than_its_limit(app, limit, flags):
     words = (f"-n={limit}", f"limit{limit}")
-    holders = [agent.hold(*words) for _ in range(limit)]
-    assert agent.get(f"kv/limit{limit}/.lock").json[0]["Flags"] == flags
-    waiter = agent.spawn("lock", *words, "echo next; exit 5")
-    assert "timeout during lock acquisition" in agent.run("lock", "-timeout=200ms", *words, "true", code=1)
-    assert "Lock acquisition failed" in agent.run("lock", "-n=3", words[1], "true", code=1)
+    holders = [app.hold(*words) for _ in range(limit)]
+    assert app.get(f"kv/limit{limit}/.lock").json[0]["Flags"] == flags
+    waiter = app.spawn("lock", *words, "echo next; exit 5")
+    assert "timeout during lock acquisition" in app.run("lock", "-timeout=200ms", *words, "true", code=1)
+    assert "Lock acquisition failed" in app.run("lock", "-n=3", words[1], "true", code=1)
     assert waiter.process.poll() is None
     for holder in holders:
         holder.send("\n")
         assert holder.wait() == 0
         assert waiter.wait() == 0
     assert waiter.line() == "next"
-    agent.run("lock", "-child-exit-code", "-shell=false", *words, "false", code=2)
-    assert agent.get(f"kv/limit{limit}/?recurse").status == 404
-    assert agent.get("session/list").json == []
+    app.run("lock", "-child-exit-code", "-shell=false", *words, "false", code=2)
+    assert app.get(f"kv/limit{limit}/?recurse").status == 404
+    assert app.get("session/list").json == []
 
 
 @pytest.mark.parametrize("limit", [1, 2])

@@ -12,8 +12,7 @@ from hashlib import sha256
 
 import pytest
 
-from consul_commands import Agent
-from consul_server import call
+from consul_commands import Agent, Granted
 from waiting import eventually
 
 
@@ -22,6 +21,11 @@ def agent(tmp_path_factory):
     with Agent(tmp_path_factory.mktemp("operators")) as running:
         running.start("-dev", "-node", "one").wait()
         yield running
+
+
+@pytest.fixture
+def operator(recommended):
+    return Granted(recommended.operator)
 
 
 @pytest.fixture
@@ -53,15 +57,15 @@ def has_ended(pid):
         return True
 
 
-def test_info_and_list_peers_describe_the_server(agent):
-    info = agent.run("info")
+def test_info_and_list_peers_describe_the_server(operator):
+    info = operator.run("info")
     assert info.startswith("agent:\n\tcheck_monitors = 0\n") and "\tstate = Leader\n" in info
-    head, row = agent.run("operator", "raft", "list-peers").splitlines()
+    head, row = operator.run("operator", "raft", "list-peers").splitlines()
     assert head.split()[:6] == ["Node", "ID", "Address", "State", "Voter", "RaftProtocol"]
-    assert row.split()[0] == "one" and row.split()[3:6] == ["leader", "true", "3"]
-    assert "CleanupDeadServers = " in agent.run("operator", "autopilot", "get-config")
-    assert "Error removing peer" in agent.run("operator", "raft", "remove-peer", "-id=x", code=1)
-    assert "Error force leaving" in agent.run("force-leave", "nobody", code=1)
+    assert row.split()[0] == "n1" and row.split()[3:6] == ["leader", "true", "3"]
+    assert "CleanupDeadServers = " in operator.run("operator", "autopilot", "get-config")
+    assert "Error removing peer" in operator.run("operator", "raft", "remove-peer", "-id=x", code=1)
+    assert "Error force leaving" in operator.run("force-leave", "nobody", code=1)
 
 
 def test_metrics_have_the_figures_of_the_process(agent):
@@ -84,16 +88,16 @@ def test_maint_begins_shows_and_ends_maintenance(agent):
     assert "Only one of" in agent.run("maint", "-enable", "-disable", code=1)
 
 
-def test_watch_prints_once_or_runs_its_program_after_each_change(agent):
-    assert agent.run("watch", "-type=key", "-key=watched") == "null\n"
-    watch = agent.spawn("watch", "-type=key", "-key=watched", "echo $CONSUL_INDEX; cat")
+def test_watch_prints_once_or_runs_its_program_after_each_change(operator):
+    assert operator.run("watch", "-type=key", "-key=watched") == "null\n"
+    watch = operator.spawn("watch", "-type=key", "-key=watched", "echo $CONSUL_INDEX; cat")
     assert watch.read(2, 30)[1] == "null"
-    agent.run("kv", "put", "watched", "x")
+    operator.run("kv", "put", "watched", "x")
     index, text = watch.read(2, 30)
     assert (json.loads(text)["ModifyIndex"], json.loads(text)["Value"]) == (int(index), "eA==")
     assert watch.interrupt() == 0
-    assert "exit status 3" in agent.run("watch", "-type=nodes", "exit 3", code=1)
-    assert "single key" in agent.run("watch", "-type=key", code=1)
+    assert "exit status 3" in operator.run("watch", "-type=nodes", "exit 3", code=1)
+    assert "single key" in operator.run("watch", "-type=key", code=1)
 
 
 def test_watch_gets_each_event_for_its_node_once(agent):
@@ -105,17 +109,20 @@ def test_watch_gets_each_event_for_its_node_once(agent):
         assert [f"Event ID: {event['ID']}\n" for event in json.loads(watch.line(30))] == [fired]
 
 
-def test_snapshot_above_the_usual_body_limit_is_restored_on_a_new_server(agent, tmp_path):
+def test_snapshot_above_the_usual_body_limit_is_restored_on_a_new_server(operator, tmp_path):
     values = {f"big/{number}": random.Random(number).randbytes(500_000) for number in range(6)}
     for key, value in values.items():
-        assert call(agent.http.address, "PUT", f"/v1/kv/{key}", value).json
+        assert operator.machine.consul("PUT", f"/v1/kv/{key}", value).json
     file = tmp_path / "backup.snap"
-    assert agent.run("snapshot", "save", file).startswith("Saved and verified snapshot to index ")
+    assert operator.run("snapshot", "save", file).startswith("Saved and verified snapshot to index ")
     assert file.stat().st_mode & 0o777 == 0o600
     with tarfile.open(file) as archive:
         digest = sha256(archive.extractfile("state.bin").read()).hexdigest()
         assert f"{digest}  state.bin\n" in archive.extractfile("SHA256SUMS").read().decode()
-    assert " KVS " in agent.run("snapshot", "inspect", file)
+    assert " KVS " in operator.run("snapshot", "inspect", file)
+    operator.run("kv", "delete", "big/0")
+    operator.run("snapshot", "restore", file)
+    assert operator.get("kv/big/0?raw").body == values["big/0"]
     with Agent(tmp_path) as other:
         other.start("-dev").wait()
         other.run("kv", "put", "later", "x")

@@ -7,13 +7,13 @@ import shutil
 import signal
 import stat
 import struct
-import subprocess
 
 import pytest
 
 import access
 import harness
 import library_package
+from hosts import Local
 from waiting import eventually
 
 TIMEOUT_S = 60
@@ -30,21 +30,21 @@ def content(path):
 class Config:
     """The commands for one configuration."""
 
-    def __init__(self, endpoints, name, directory):
-        self.endpoints, self.name, self.directory = endpoints, name, directory
+    def __init__(self, host, name, directory):
+        self.host, self.name, self.directory = host, name, directory
         self.running = []
 
     def argv(self, command, *words):
-        return [harness.require_witan(), "config", command, "--endpoints", self.endpoints, self.name, *map(str, words)]
+        return [harness.require_witan(), "config", command, *self.host.connection, self.name, *map(str, words)]
 
     def run(self, command, *words, stdin=b""):
-        return subprocess.run(self.argv(command, *words), input=stdin, capture_output=True, timeout=TIMEOUT_S)
+        return self.host.execute(*self.argv(command, *words), stdin=stdin, code=None)
 
     def push(self, data, *words):
         return self.run("push", "-", *words, stdin=data)
 
     def start(self, argv):
-        self.running.append(harness.RunningProcess(argv, interactive=False))
+        self.running.append(self.host.running(*argv, interactive=False))
         return self.running[-1]
 
     def begin_push(self, data, *words):
@@ -78,22 +78,15 @@ class Config:
             process.close()
 
 
-@pytest.fixture(scope="module", params=KINDS)
-def cluster(request, tmp_path_factory):
-    directory = tmp_path_factory.mktemp("configuration")
-    with harness.Cluster(request.param, 1, directory) as started:
-        yield started
+@pytest.fixture
+def make_config(stack, tmp_path):
+    """For a plain cluster."""
+    return lambda at, name: stack.enter_context(contextlib.closing(Config(Local(at.endpoints), name, tmp_path)))
 
 
 @pytest.fixture
-def make_config(tmp_path):
-    with contextlib.ExitStack() as stack:
-        yield lambda cluster, name: stack.enter_context(contextlib.closing(Config(cluster.endpoints, name, tmp_path)))
-
-
-@pytest.fixture
-def config(cluster, make_config, request):
-    return make_config(cluster, f"/config/{request.node.originalname}")
+def config(recipe_host, stack, request, tmp_path):
+    return stack.enter_context(contextlib.closing(Config(recipe_host, f"/shop/{request.node.originalname}", tmp_path)))
 
 
 def test_push_shows_who_accepted_and_fails_on_a_rejection(config):
@@ -155,7 +148,7 @@ def test_history_is_bounded_and_rollback_restores_the_bytes(config):
     assert [each["version"] for each in history] == list(range(20, 4, -1))
     assert (history[0]["restores"], history[2]["note"]) == (5, "note 18")
     assert b"rollback to 17" in config.run("history").stdout
-    keys = harness.etcdctl(config.endpoints, "get", "--prefix", "--keys-only", config.name + "/versions/").out
+    keys = config.host.etcdctl("get", "--prefix", "--keys-only", config.name + "/versions/")
     assert len(keys.split()) == 16
 
 
@@ -340,13 +333,13 @@ def test_pushes_at_once_all_succeed_in_turn(config):
 def test_foreign_keys_are_shown_and_harm_nothing(config):
     config.follow("file")
     for key in ("state/offer", "state/reports/x", "state/other", "versions/x", "readme"):
-        assert harness.etcdctl(config.endpoints, "put", f"{config.name}/{key}", "junk").code == 0
+        config.host.etcdctl("put", f"{config.name}/{key}", "junk")
     assert (config.run("status").returncode, len(config.status()["unreadable"])) == (3, 3)
     assert config.push(b"one").returncode == 0
-    harness.etcdctl(config.endpoints, "put", f"{config.name}/state/history", "junk")
+    config.host.etcdctl("put", f"{config.name}/state/history", "junk")
     assert b"delete the key to begin a new history" in config.push(b"two").stderr
     assert config.file("file") == b"one"
-    harness.etcdctl(config.endpoints, "del", "--prefix", f"{config.name}/")
+    config.host.etcdctl("del", "--prefix", f"{config.name}/")
     assert config.push(b"three").returncode == 0
     eventually(lambda: config.file("file") == b"three", TIMEOUT_S)
 

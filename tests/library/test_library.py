@@ -6,11 +6,11 @@ import subprocess
 
 import pytest
 
-import cluster_clients
 import harness
 import library_package
 import secure_etcd
 from library_package import TEST_PROGRAM
+from machines import READY
 
 PROGRAM = """
 #include <witan/witan.h>
@@ -89,13 +89,11 @@ def parts(installed):
 
 
 @pytest.mark.parametrize("size", [1, 3])
-def test_all_parts_continue_after_the_death_of_the_leader(parts, make_cluster, size):
+def test_all_parts_continue_after_the_death_of_the_leader(parts, make_recommended, size):
     """tests/library/programs/parts.cc checks what the parts promise, also at the moment of the death."""
-    cluster = make_cluster(size)
-    members = cluster_clients.Members(cluster)
-    leader = members.leader()
-    members.close()
-    with harness.RunningProcess([parts, cluster.endpoints]) as running:
+    cluster = make_recommended(size)
+    leader = cluster.leader()
+    with cluster.grant("shop", "--write", "/shop/").running(parts) as running:
 
         def pass_a_round():
             running.send("\n")
@@ -106,7 +104,8 @@ def test_all_parts_continue_after_the_death_of_the_leader(parts, make_cluster, s
         leader.kill()
         if size > 1:
             pass_a_round()
-        leader.start().wait_ready()
+        leader.serve()
+        leader.logs(READY)
         pass_a_round()
         running.process.stdin.close()
         assert running.wait() == 0, running.lines

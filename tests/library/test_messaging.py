@@ -15,6 +15,7 @@ import pytest
 import harness
 import library_package
 import protos
+from hosts import host_of
 from waiting import eventually, wait_for
 
 TIMEOUT_S = 30
@@ -26,16 +27,16 @@ api = protos.compile_file(harness.REPOSITORY / "src/recipes/messaging/messaging.
 class Group:
     """Runs the commands of one group."""
 
-    def __init__(self, endpoints, name):
-        self.endpoints = endpoints
+    def __init__(self, target, name):
+        self.host = host_of(target)
         self.name = name
         self.running = []
 
     def argv(self, command, *words):
-        return [str(harness.witan_binary()), "group", command, "--endpoints", self.endpoints, self.name, *words]
+        return [str(harness.witan_binary()), "group", command, *self.host.connection, self.name, *words]
 
     def run(self, command, *words, stdin=b""):
-        return subprocess.run(self.argv(command, *words), input=stdin, capture_output=True, timeout=60, check=False)
+        return self.host.execute(*self.argv(command, *words), stdin=stdin, code=None)
 
     def ok(self, command, *words, stdin=b""):
         done = self.run(command, *words, stdin=stdin)
@@ -48,7 +49,7 @@ class Group:
         return done.stderr.decode()
 
     def start(self, argv):
-        self.running.append(harness.RunningProcess(argv, interactive=False))
+        self.running.append(self.host.running(*argv, interactive=False))
         return self.running[-1]
 
     def join(self, member, *flags, program=ECHO, wait=True):
@@ -85,9 +86,16 @@ def has_ended(pid_file):
         return True
 
 
+@pytest.fixture
+def group(recipe_host, request):
+    made = Group(recipe_host, f"/shop/{request.node.originalname}")
+    yield made
+    made.close()
+
+
 @pytest.fixture(params=["subject", pytest.param("reference", marks=pytest.mark.long)])
-def group(request):
-    """A group on witan, and one on Debian's etcd."""
+def plain_group(request):
+    """For programs that run beside the test: a group on a plain member, and one on Debian's etcd."""
     made = Group(request.getfixturevalue(request.param).endpoints, f"/groups/{request.node.originalname}")
     yield made
     made.close()
@@ -125,6 +133,21 @@ def test_commands_list_and_call_members(group):
     assert "has no member c" in group.error("call", "m", "x", "--to", "c")
     assert "limit of 4000000 bytes" in group.error("call", "m", stdin=b"y" * 4_000_001)
     assert group.run("call", "m", "x", "--to", "a", "--all").returncode == 2
+
+
+def test_machines_call_each_other_with_the_files_of_their_grants(recommended):
+    def tls(host):
+        pem = f"{host.name}.pem"
+        return "--call-cacert", host.context, "--call-cert", pem, "--call-key", pem
+
+    server, caller = (Group(recommended.grant(name, "--write", "/chat/", "--certificate", "cluster.secret"), "/chat/g")
+                      for name in ("server", "caller"))
+    member = server.join("a", "--listen", "0.0.0.0:0", *tls(server.host))
+    assert member.address.startswith(server.host.address + ":")
+    assert caller.ok("call", "m", "x", *tls(caller.host)) == "a x"
+    assert "member a" in caller.error("call", "m", "x", "--timeout", "1s")
+    assert member.interrupt() == 0
+    assert "only this machine" in server.join("b").lines[0] and "only this machine" not in str(member.lines)
 
 
 def test_key_selects_the_member_that_the_format_describes(group):
@@ -193,7 +216,7 @@ def test_second_member_with_an_id_waits_while_the_first_finishes_its_call(group,
     (tmp_path / "go").touch()
     assert (call.line(TIMEOUT_S), call.wait(), first.wait()) == ("first", 0, 0)
     assert second.interrupt() == 0
-    eventually(lambda: not harness.etcdctl(group.endpoints, "get", "--prefix", group.name).out, TIMEOUT_S)
+    eventually(lambda: not group.host.etcdctl("get", "--prefix", group.name), TIMEOUT_S)
 
 
 def test_second_signal_ends_the_running_command(subject, make_group, tmp_path):
@@ -222,17 +245,18 @@ def test_killed_member_is_passed_over_and_a_stranger_on_its_port_refuses(group):
 def test_member_survives_foreign_keys_and_edits(group):
     a = group.join("a")
     for suffix in ("/junk", "/1f", ".~v1/from/1", ".~v1/id/ghost"):
-        harness.etcdctl(group.endpoints, "put", group.name + suffix, "no\nformat")
+        group.host.etcdctl("put", group.name + suffix, "no\nformat")
     assert group.ok("members") == f"a {a.address}\n"
     assert "has no lease" in group.error("join", "--id", "ghost", "--", "cat")
-    harness.etcdctl(group.endpoints, "del", "--prefix", group.name)
+    group.host.etcdctl("del", "--prefix", group.name)
     wait_for(a, "joined a", 2)
     assert group.ok("call", "m", "x") == "a x"
 
 
-def test_python_calls_a_member_with_the_published_proto(group):
+def test_python_calls_a_member_with_the_published_proto(plain_group):
+    group = plain_group
     group.join("a", program=("sh", "-c", 'printf "$WITAN_FROM $WITAN_METHOD "; cat; test $WITAN_METHOD != bad'))
-    address = harness.etcdctl(group.endpoints, "get", "--prefix", group.name + "/").out.splitlines()[1]
+    address = harness.etcdctl(group.host.endpoints, "get", "--prefix", group.name + "/").out.splitlines()[1]
     assert group.call(address, to="a", body=b"\0\xff", sender="py") == b"py m \0\xff"
     assert status_of(lambda: group.call(address, to="a", method="bad")) == ("UNKNOWN", "failed: exit code 1")
     for fields in ({"to": "b"}, {"to": "a", "group": "/other"}):
@@ -273,30 +297,31 @@ def test_python_member_answers_calls(subject, make_group):
     server = grpc.server(concurrent.futures.ThreadPoolExecutor(2), [handler])
     port = server.add_insecure_port("127.0.0.1:0")
     server.start()
-    lease = harness.etcdctl(group.endpoints, "lease", "grant", "60").out.split()[1]
+    lease = harness.etcdctl(group.host.endpoints, "lease", "grant", "60").out.split()[1]
     try:
         puts = (f"put --lease {lease} {group.name}.~v1/id/py x\n"
                 f'put --lease {lease} {group.name}/{int(lease, 16):x} "127.0.0.1:{port}\\n"\n')
-        harness.etcdctl(group.endpoints, "txn", stdin=f"\n{puts}\n\n")
+        harness.etcdctl(group.host.endpoints, "txn", stdin=f"\n{puts}\n\n")
         assert group.ok("call", "m", "!", "--to", "py") == "py!"
         assert "member py did not run the call" in group.error("call", "refuse", "", "--to", "py")
         assert "member py sent a reply above the limit" in group.error("call", "flood", "", "--to", "py")
     finally:
-        harness.etcdctl(group.endpoints, "lease", "revoke", lease)
+        harness.etcdctl(group.host.endpoints, "lease", "revoke", lease)
         server.stop(None)
 
 
-def test_example_counts_words_at_their_members(group, example):
-    members = [group.start([example, group.endpoints, "--id", member]) for member in "ab"]
+def test_example_counts_words_at_their_members(plain_group, example):
+    group = plain_group
+    members = [group.start([example, group.host.endpoints, "--id", member]) for member in "ab"]
     for member in members:
         wait_for(member, "joined")
-    lines = library_package.run(example, group.endpoints, "cats", "dogs", "cats").splitlines()
+    lines = library_package.run(example, group.host.endpoints, "cats", "dogs", "cats").splitlines()
     assert lines[0].startswith("cats: 1 at ") and lines[2] == lines[0].replace("1", "2")
     assert sum(int(line.split()[-1]) for line in lines[3:]) == 2
-    library_package.run(example, group.endpoints, "--reset")
+    library_package.run(example, group.host.endpoints, "--reset")
     for member in members:
         wait_for(member, "reset")
-    assert library_package.run(example, group.endpoints, "cats").startswith("cats: 1 at ")
+    assert library_package.run(example, group.host.endpoints, "cats").startswith("cats: 1 at ")
     assert [member.interrupt() for member in members] == [0, 0]
 
 
@@ -326,7 +351,7 @@ def test_calls_go_on_while_all_servers_are_down(make_cluster, make_group, exampl
     cluster = make_cluster(3)
     group = make_group(cluster)
     members = [group.join(member, "--ttl", "3s") for member in "abc"]
-    with harness.RunningProcess([tmp_path / "caller", group.endpoints, group.name]) as caller:
+    with harness.RunningProcess([tmp_path / "caller", group.host.endpoints, group.name]) as caller:
 
         def gather():
             caller.send("x\n")
@@ -357,7 +382,7 @@ def test_member_that_missed_compacted_broadcasts_prints_a_gap(make_cluster, make
     cluster[0].kill()
     cluster.start()
     revisions = [json.loads(group.ok("broadcast", "missed", "", "--json"))["revision"] for _ in range(2)]
-    harness.etcdctl(group.endpoints, "compact", str(revisions[-1]))
+    harness.etcdctl(group.host.endpoints, "compact", str(revisions[-1]))
     member.process.send_signal(signal.SIGCONT)
     gap = json.loads(wait_for(member, '"gap"'))
     assert [peer["id"] for peer in gap["members"]] == ["a"] and gap["revision"] >= revisions[-1]
@@ -369,7 +394,7 @@ def test_member_that_missed_compacted_broadcasts_prints_a_gap(make_cluster, make
 def test_full_quota_stops_joins_and_broadcasts_but_no_calls(make_cluster, make_group):
     group = make_group(make_cluster(1, quota_bytes=16 << 20))
     group.join("a")
-    eventually(lambda: harness.etcdctl(group.endpoints, "put", f"/fill/{random.random()}", stdin="x" * 1_000_000).code,
+    eventually(lambda: not group.host.etcdctl("put", f"/fill/{random.random()}", stdin="x" * 1_000_000, code=None),
                TIMEOUT_S)
     assert "unreachable or full" in group.error("broadcast", "topic", "x", "--timeout", "1s")
     assert b"unreachable or full" in group.run("join", "--id", "b", "--wait", "2s", "--", "cat").stderr

@@ -5,14 +5,13 @@ import random
 
 import pytest
 
-import access
 import client
 import harness
 import mesh
 import releases
 from consul_server import call
 from mesh import run
-from waiting import eventually
+from waiting import eventually, wait_for
 
 CHECKPOINT = b"/witan/mirrors/%2fa%2f*/checkpoint"
 
@@ -173,32 +172,29 @@ def test_mirror_refuses_to_copy_into_its_source_and_leaves_the_keys_of_witan(pai
     assert [key for key in (b"/witan/x", b"a", b"/a/1") if pair.copy.value(key) is not None] == [b"a", b"/a/1"]
 
 
-def test_mirror_needs_exactly_the_documented_rights(tmp_path):
-    with access.secured(tmp_path / "source") as source, access.secured(tmp_path / "copy") as copy:
-        source.root.put(b"/a/1", b"secret")
-        source.root.add_user("reader", b"/a/", kind=access.READ)
-        source.root.add_user("stranger", b"/b/")
-        copy.root.add_user("writer", b"/a/", b"/witan/mirrors/")
-        copy.root.add_user("auditor", b"/a/", b"/witan/mirrors/", kind=access.READ)
-        copy.root.add_user("data", b"/a/")
-        copy.root.add_user("checkpoint", b"/witan/mirrors/")
+def test_mirror_needs_exactly_the_documented_rights(make_recommended):
+    source, copy = make_recommended(), make_recommended(name="west")
+    source.operator.witan("put", "/a/1", "secret")
+    reader, stranger = source.grant("reader", "--read=/a/"), source.grant("stranger", "--write=/b/")
+    writer = copy.grant("writer", "--write=/a/", "--write=/witan/mirrors/")
+    auditor = copy.grant("auditor", "--read=/a/", "--read=/witan/mirrors/")
 
-        def words(*users):
-            first, second = (f"{name}:{access.password_of(name)}" for name in users)
-            ends = ("--endpoints", source.server.endpoint, "--to", copy.server.endpoint)
-            return "mirror", "/a/", *ends, "--user", first, "--to-user", second
+    def words(user):
+        return "mirror", "/a/", "--to-context", user.context
 
-        assert "the source: etcdserver: permission denied" in run(*words("stranger", "writer"), code=1)
-        for user in ("data", "checkpoint"):
-            assert "the destination: etcdserver: permission denied" in run(*words("reader", user), code=1)
-        assert "authentication failed" in run(*words("reader", "unknown"), code=1)
-        with mesh.Scene(tmp_path) as scene:
-            mirror = scene.start("mirror", harness.require_witan(), *words("reader", "writer")).says("following")
-            source.root.put(b"/a/2", b"later")
-            eventually(lambda: pairs_of(copy.root) == [(b"/a/1", b"secret"), (b"/a/2", b"later")])
-            assert "the copy equals" in run(*words("reader", "auditor"), "--verify")
-            source.root.revoke("reader")
-            assert mirror.says("permission denied").wait_exit() == 1
+    assert "the source: etcdserver: permission denied" in stranger.witan(*words(writer), code=1)
+    for user in (copy.grant("data", "--write=/a/"), copy.grant("checkpoint", "--write=/witan/mirrors/")):
+        assert "the destination: etcdserver: permission denied" in reader.witan(*words(user), code=1)
+    copy.operator.witan("grant", user.name, "--revoke")
+    assert "authentication failed" in reader.witan(*words(user), code=1)
+    mirror = reader.running("witan", *words(writer))
+    wait_for(mirror, "following")
+    source.operator.witan("put", "/a/2", "later")
+    eventually(lambda: auditor.witan("get", "--prefix", "/a/") == "/a/1\tsecret\n/a/2\tlater\n")
+    assert "the copy equals" in reader.witan(*words(auditor), "--verify")
+    source.operator.witan("auth", "user", "revoke", "reader", "reader")
+    wait_for(mirror, "permission denied")
+    assert mirror.wait() == 1
 
 
 def test_mirror_continues_after_a_full_quota(make_cluster, tmp_path):

@@ -4,6 +4,7 @@ import concurrent.futures
 import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
 
@@ -26,12 +27,15 @@ def has_ended(pid):
         return True
 
 
-also_etcd_in_the_normal_run = pytest.mark.parametrize("db", ["subject", "reference"], indirect=True)
+# The other tests poll with so many commands that TLS would double their cost.
+as_application = pytest.mark.parametrize("db", ["shop", *harness.in_long_run("reference")], indirect=True)
+also_etcd_in_the_normal_run = pytest.mark.parametrize("db", ["shop", "reference"], indirect=True)
 
 
 @pytest.fixture(params=["subject", pytest.param("reference", marks=pytest.mark.long)])
 def db(request, tmp_path):
-    placement = Placement(request.getfixturevalue(request.param).endpoints, "/" + tmp_path.name, tmp_path)
+    found = request.getfixturevalue(request.param)
+    placement = Placement(found if request.param == "shop" else found.endpoints, "/shop/" + tmp_path.name, tmp_path)
     yield placement
     placement.close()
 
@@ -62,6 +66,7 @@ def own_db(make_cluster, tmp_path):
 # ---- The definition -------------------------------------------------------------------------------
 
 
+@as_application
 def test_create_and_set_store_every_flag(db):
     flags = ("--partitions 5 --replicas 3 --model leader-standby --tag ssd --tag big --min-replicas 1 --delay 2m"
              " --throttle 4 --total-throttle 7 --transition-timeout 1500ms --max-absent 30 --maintenance on"
@@ -194,23 +199,24 @@ def test_participants_get_their_roles_and_show_prints_them(db):
     db.until(lambda status: status["controller"] == "")
 
 
+@as_application
 def test_fencing_key_and_token_protect_a_write(db):
     """Runs the transaction of the page of the commands."""
     page = (harness.REPOSITORY / "docs/learn/library/placement-commands.md").read_text()
     write = page[page.index("etcdctl txn <<END"):page.index("\nEND\n") + 5]
-    (db.directory / "write").write_text(write.replace("etcdctl", f"ETCDCTL_API=3 etcdctl --endpoints={db.endpoints}"))
+    (db.directory / "write").write_text(re.sub(r"\S*/writer/", "/shop/writer/", write))
     db.form("--partitions 1 --replicas 2", "ab", script="test $WITAN_TO != primary || { export -p > env$WITAN_ID; }")
 
     def write_as(name):
-        return subprocess.run(["sh", "-c", f". ./env{name}; . ./write"], cwd=db.directory, capture_output=True,
-                              text=True, timeout=LIMIT_S).stdout.split()[0]
+        script = f"cd {db.directory}; . ./env{name}; . ./write"
+        return db.host.execute("sh", "-c", script, env=db.host.exports()).stdout.split()[0]
 
     for order in ("a,b", "b,a"):
         db("set", f"--prefer 0={order}")
         db("show", "--wait")
         assert write_as(order[0]) == "SUCCESS"
     assert write_as("a") == "FAILURE"
-    assert db.witan("get", "/db/writer/0").stdout == "b"
+    assert db.witan("get", "/shop/writer/0").stdout == "b"
 
 
 def test_stop_interrupts_a_transition_upwards(witan_db):
@@ -299,6 +305,7 @@ def test_participant_hands_over_when_its_output_is_closed(witan_db):
     assert {step.partition: step.target for step in db.steps() if step.id == "a"} == {0: "offline", 1: "offline"}
 
 
+@as_application
 def test_failed_transition_stays_in_the_error_state_until_reset(db):
     db("create", "--partitions 2 --replicas 2")
     noise = "yes ä | head -c 3000 >&2; printf 'disk\\033[2J\\377 full' >&2"
@@ -396,6 +403,7 @@ def test_two_drains_at_once_keep_enough_replicas(db):
     check_hand_overs(db.steps(), 2)
 
 
+@as_application
 def test_drain_for_a_restart_moves_no_data(db):
     db.form("--partitions 6 --replicas 2 --delay 1h")
     before = replicas(db.json("show"))

@@ -11,9 +11,9 @@ from waiting import eventually
 SAVE = "env -0 > $WITAN_ID.next; mv $WITAN_ID.next $WITAN_ID.$WITAN_TO"
 
 
-@pytest.fixture(params=["subject", pytest.param("reference", marks=pytest.mark.long)])
-def db(request, tmp_path):
-    with Placement(request.getfixturevalue(request.param).endpoints, "/" + tmp_path.name, tmp_path) as placement:
+@pytest.fixture
+def db(recipe_host, tmp_path):
+    with Placement(recipe_host, "/shop/" + tmp_path.name, tmp_path) as placement:
         yield placement
 
 

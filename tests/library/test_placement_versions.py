@@ -8,9 +8,9 @@ import releases
 from placements import LIMIT_S, Placement, epochs, holders, line_with, primaries
 
 
-@pytest.fixture(params=["subject", pytest.param("reference", marks=pytest.mark.long)])
-def db(request, tmp_path):
-    with Placement(request.getfixturevalue(request.param).endpoints, "/" + tmp_path.name, tmp_path) as placement:
+@pytest.fixture
+def db(recipe_host, tmp_path):
+    with Placement(recipe_host, "/shop/" + tmp_path.name, tmp_path) as placement:
         yield placement
 
 
@@ -92,11 +92,12 @@ def test_participant_without_versions_and_the_comparison_exclude_each_other(db):
 
 @pytest.mark.accept
 @pytest.mark.released
+@pytest.mark.parametrize("recipe_host", ["subject", "reference"], indirect=True)
 @pytest.mark.parametrize("release", ["edab25c"])
 @pytest.mark.parametrize(("command", "on", "off"), [("versions", "--compare on", "--compare off"),
                                                     ("weights", "--dimension cpu=1/9", "--off")])
 def test_released_controller_rules_only_without_versions_and_weights(db, release, command, on, off):
-    with Placement(db.endpoints, db.name, db.directory, releases.program(release)) as old:
+    with Placement(db.host, db.name, db.directory, releases.program(release)) as old:
         old("create", "--partitions 1 --replicas 2 --strict")
         controller = old.start("controller")
         join(db, "a", "0:0")

@@ -8,8 +8,8 @@ from placements import Placement, replicas
 
 
 @pytest.fixture
-def db(subject, tmp_path):
-    with Placement(subject.endpoints, "/" + tmp_path.name, tmp_path) as placement:
+def db(shop, tmp_path):
+    with Placement(shop, "/shop/" + tmp_path.name, tmp_path) as placement:
         yield placement
 
 

@@ -15,7 +15,7 @@ SERVER = """import signal, socket, sys
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(7))
 print("started", flush=True)
 input()
-with socket.create_server(("127.0.0.1", int(sys.argv[1]))):
+with socket.create_server((sys.argv[1], 80)):
     signal.pause()"""
 
 
@@ -34,18 +34,21 @@ def listed(file):
     return json.loads(file.read_text())["instances"] if file.exists() else None
 
 
-def test_program_is_usable_while_it_listens_and_leaves_before_its_signal(member, start, stack, tmp_path):
-    port, file = harness.Port(), tmp_path / "web.json"
-    stack.callback(port.release)
-    start("services", "web", "--follow", file, "--guard", "--reload", f'cp "$WITAN_SERVICE_FILE" {tmp_path}/seen')
-    server = start("register", "web", "--port", port.number, "--weight", 3, "--meta", "a=b=c", "--drain", "1h", "--",
-                   sys.executable, "-c", SERVER, port.number)
+def test_program_is_usable_while_it_listens_and_leaves_before_its_signal(recommended, tmp_path):
+    web, caller = recommended.grant("web", "--register", "web"), recommended.grant("caller", "--discover", "web")
+    file = tmp_path / "web.json"
+    caller.running("witan", "services", "web", "--follow", file, "--guard", "--reload",
+                   f'cp "$WITAN_SERVICE_FILE" {tmp_path}/seen')
+    web.witan("register", "web", "--port", 80, "--", "true")
+    server = web.running("witan", "register", "web", "--port", 80, "--weight", 3, "--meta", "a=b=c", "--drain", "1h",
+                         "--", sys.executable, "-c", SERVER, web.address)
     wait_for(server, "started")
-    assert "critical" in witan("services", "web", endpoints=member.endpoint)
+    assert "critical" in caller.witan("services", "web")
     server.send("\n")
     [instance] = eventually(lambda: listed(tmp_path / "seen"), ignoring=ValueError)
-    assert (instance["port"], instance["weight"], instance["meta"]) == (port.number, 3, {"a": "b=c"})
-    assert "in use" in witan("register", "web", "--port", port.number, "--", "true", endpoints=member.endpoint, code=1)
+    assert (instance["port"], instance["weight"], instance["meta"]) == (80, 3, {"a": "b=c"})
+    assert instance["address"] == web.address
+    assert "in use" in web.witan("register", "web", "--port", 80, "--", "true", code=1)
     file.unlink()
     eventually(lambda: listed(file))
 

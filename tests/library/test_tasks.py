@@ -13,9 +13,9 @@ from task_queues import LIMIT_S, Queue
 from waiting import eventually
 
 
-@pytest.fixture(params=["subject", pytest.param("reference", marks=pytest.mark.long)])
-def queue(request):
-    queue = Queue(request.getfixturevalue(request.param).endpoints, "/" + request.node.originalname)
+@pytest.fixture
+def queue(recipe_host, request):
+    queue = Queue(recipe_host, "/shop/" + request.node.originalname)
     yield queue
     queue.close()
 
@@ -47,6 +47,7 @@ def test_tasks_run_by_priority_and_dependency_and_keep_their_results(queue):
     assert worker.read(4) == [f"{name}\t1\tok" for name in (urgent, "a", "b", "low")]
     assert queue("wait", "a").stdout == b"first"
     assert queue("wait", "b").stdout == b"\0\xff" * 500_000
+    assert json.loads(queue("show", "a", "--json").stdout)["result"] == "first"
     assert list(queue.tasks()) == ["a", "b", "low", urgent]
     assert worker.interrupt() == 0
     assert queue("list", "--workers").stdout == b""
@@ -96,8 +97,7 @@ def test_program_that_cannot_start_is_reported_before_the_first_task_or_call(que
     (tmp_path / "text").touch()
     for command in (["task", "work", queue.name], ["group", "join", queue.name, "--id", "a"]):
         for program, code in (("no-such-program", 127), (tmp_path / "text", 126)):
-            argv = [harness.require_witan(), *command, "--endpoints", queue.endpoints, "--", program]
-            assert subprocess.run(argv, capture_output=True, timeout=LIMIT_S).returncode == code
+            queue.host.execute(queue.program, *command, *queue.host.connection, "--", program, code=code)
 
 
 def test_task_of_a_killed_worker_returns(queue):
@@ -130,14 +130,12 @@ def test_wait_tells_a_missing_queue_from_an_empty_one(queue):
     assert b"the queue has no tasks" in queue("wait").stderr
 
 
-def test_zoned_schedule_waits_for_a_leader_that_has_the_zone(queue, monkeypatch, tmp_path):
+def test_zoned_schedule_waits_for_a_leader_that_has_the_zone(queue, tmp_path):
     assert b"no time zone Asia/Oz" in queue("schedule", "s", "--cron", "TZ=Asia/Oz @daily", code=1).stderr
     assert b"no time zone" in queue("schedule", "s", "--every", "1s", "--time-zone", "UTC", code=1).stderr
     queue("schedule", "s", "--cron", "@midnight", "--time-zone", "Asia/Kathmandu", "--overlap", "skip")
     queue.miss_ticks("s")
-    with monkeypatch.context() as patch:
-        patch.setenv("TZDIR", str(tmp_path))
-        bare = queue.work("cat")
+    bare = queue.work("cat", env={"TZDIR": str(tmp_path)})
     eventually(lambda: b"lacks the time zone Asia/Kathmandu" in queue("schedule").stderr, LIMIT_S)
     assert bare.interrupt() == 0
     assert queue.tasks() == {}
@@ -178,7 +176,7 @@ def test_backlog_that_fills_the_quota_is_cancelled_worked_off_and_purged(own_que
     queue, server = own_queue(quota_bytes=16 << 20)
     refused = queue("submit", "--lines", "-", data=(b"x" * 1_000_000 + b"\n") * 30, code=1)
     assert b"--memory-quota" in refused.stderr
-    ids = refused.stdout.split()
+    ids = refused.stdout.decode().split()
     server.kill()
     server.start().wait_ready()
     queue("cancel", ids[0])
@@ -232,9 +230,7 @@ def test_bad_input_gets_a_clear_error_and_harms_no_other_task(queue):
                         ("limit 1 --remove", 2), ("list --state lost", 2)):
         queue(*words.split(), code=code)
     queue("submit", "x", "--id", "a", "--attempts", "1")
-    missing = subprocess.run([harness.require_witan(), "task", "work", queue.name, "--endpoints", queue.endpoints, "--",
-                              "no-such-program"], capture_output=True, timeout=LIMIT_S)
-    assert missing.returncode == 127
+    queue.host.execute(queue.program, "task", "work", queue.name, *queue.host.connection, "--", "nothing", code=127)
     queue.work("cat")
     assert b"ignored" in queue("wait").stderr
     errors = queue("list").stderr

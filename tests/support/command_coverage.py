@@ -16,13 +16,15 @@ from commands import witan
 
 TEST_NAME = "test_every_command_has_run_on_the_recommended_cluster"
 
-# Commands, or families of them, that are no clients of a cluster.
+# Commands, or families of them, that need no run on the recommended cluster.
 EXEMPT = {
     # These use only files.
     "cert", "check", "cluster", "completion", "context", "help", "import etcd", "import zookeeper", "key", "recover",
     "restore", "version", "consul keygen", "consul snapshot inspect", "consul tls", "consul validate", "consul version",
     # These start a server with the settings of an original.
     "etcd", "zookeeper", "consul agent",
+    # Only `consul agent` allows these. Here, a context names the servers, and `witan member` changes them.
+    "consul join", "consul operator raft remove-peer",
 }
 
 _started = []  # pairs of a command and its process, until the process has ended

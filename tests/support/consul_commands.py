@@ -52,3 +52,22 @@ class Agent(contextlib.ExitStack):
         holder = self.spawn("lock", "-pass-stdin", *words, HOLDER)
         assert holder.line(30) == "held true"
         return holder
+
+
+class Granted:
+    """The same commands on a machine of the recommended cluster."""
+
+    def __init__(self, machine):
+        self.machine = machine
+
+    def spawn(self, *words):
+        return self.machine.running("witan", "consul", *words)
+
+    def get(self, path):
+        return self.machine.consul("GET", f"/v1/{path}")
+
+    def run(self, *words, code=0, stdin=""):
+        done = self.machine.execute("witan", "consul", *words, code=code, stdin=stdin)
+        return done.stderr if code else done.stdout
+
+    hold = Agent.hold

@@ -14,6 +14,7 @@ from waiting import eventually
 
 SEED = "witan.example.net"
 READY = harness.WitanServer.ready_line
+INHERITED = ("WITAN_API_THREADS", "ASAN_OPTIONS", "TSAN_OPTIONS", "UBSAN_OPTIONS")
 
 # The report of a failed test has the logs of their machines.
 open_networks = []
@@ -30,6 +31,7 @@ class Machine(Host):
         self.folder = network.folder / name
         self.folder.mkdir()
         self.variables = {"PATH": f"{network.folder}/bin:/usr/sbin:{os.environ['PATH']}", "HOME": str(self.folder)}
+        self.variables |= {name: os.environ[name] for name in INHERITED if name in os.environ}
 
     def move(self, number):
         self.address = f"10.9.0.{number}"

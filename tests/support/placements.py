@@ -2,9 +2,9 @@
 
 import collections
 import json
-import subprocess
 
 import harness
+from hosts import host_of
 from waiting import eventually
 
 LIMIT_S = 60
@@ -14,22 +14,26 @@ RECORD = ('printf "%s\\t%s\\t%s\\t%s\\t%s\\t%s\\t%s\\n" "$WITAN_ID" $WITAN_PARTI
 
 
 class Placement:
-    """Runs the commands of one placement. The programs of its participants run in `directory`."""
+    """Runs the commands of one placement. The programs of its participants run in `directory`.
 
-    def __init__(self, endpoints, name, directory, program=None, credentials=()):
-        self.endpoints = endpoints
+    `target` is a Host, or the endpoints of a plain server.
+    """
+
+    def __init__(self, target, name, directory, program=None, credentials=()):
+        self.host = host_of(target)
         self.name = name
         self.directory = directory
         self.program = program or harness.require_witan()
-        self.connection = ["--endpoints", endpoints, *credentials]
+        self.connection = [*self.host.connection, *credentials]
         self.processes = []
         (directory / "steps").touch()
 
+    @property
+    def endpoints(self):
+        return self.host.endpoints
+
     def witan(self, *words, code=0):
-        done = subprocess.run([self.program, *words, *self.connection], capture_output=True,
-                              text=True, timeout=LIMIT_S)
-        assert done.returncode == code, done.stdout + done.stderr
-        return done
+        return self.host.execute(self.program, *words, *self.connection, code=code)
 
     def __call__(self, command, flags="", *words, code=0):
         return self.witan("placement", command, self.name, *flags.split(), *words, code=code)
@@ -47,7 +51,7 @@ class Placement:
                 "placement", command, self.name, *self.connection, *words]
 
     def start(self, command, *words):
-        self.processes.append(harness.RunningProcess(self.argv(command, *words), interactive=False))
+        self.processes.append(self.host.running(*self.argv(command, *words), interactive=False))
         return self.processes[-1]
 
     def join(self, name, flags="", script=":"):

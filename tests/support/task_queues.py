@@ -1,28 +1,29 @@
 """Runs `witan task` on one queue."""
 
 import json
-import subprocess
 
 import harness
+from hosts import host_of
 from waiting import eventually
 
 LIMIT_S = 60
 
 
 class Queue:
-    """Runs the commands of one queue."""
+    """Runs the commands of one queue. `target` is a Host, or the endpoints of a plain server."""
 
-    def __init__(self, endpoints, name, program=None):
+    def __init__(self, target, name, program=None):
         self.program = program or harness.require_witan()
-        self.endpoints = endpoints
+        self.host = host_of(target)
         self.name = name
         self.workers = []
 
+    @property
+    def endpoints(self):
+        return self.host.endpoints
+
     def witan(self, *words, code=0, data=b""):
-        done = subprocess.run([self.program, *words, "--endpoints", self.endpoints], input=data,
-                              capture_output=True, timeout=LIMIT_S)
-        assert done.returncode == code, done.stdout + done.stderr
-        return done
+        return self.host.execute(self.program, *words, *self.host.connection, code=code, stdin=data)
 
     def __call__(self, command, *words, **options):
         return self.witan("task", command, self.name, *words, **options)
@@ -48,10 +49,9 @@ class Queue:
     def keys(self):
         return self.witan("get", "--prefix", self.name + "/", "--json").stdout.splitlines()
 
-    def work(self, script, *flags):
-        self.workers.append(harness.RunningProcess(
-            [self.program, "task", "work", self.name, "--endpoints", self.endpoints, *flags, "--",
-             "sh", "-c", script], interactive=False))
+    def work(self, script, *flags, env=None):
+        self.workers.append(self.host.running(self.program, "task", "work", self.name, *self.host.connection, *flags,
+                                              "--", "sh", "-c", script, env=env, interactive=False))
         return self.workers[-1]
 
     def close(self):

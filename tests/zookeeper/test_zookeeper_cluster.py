@@ -284,32 +284,39 @@ class Workers:
             raise self._errors.get()
 
 
-def test_lock_has_one_holder(three):
+def test_lock_has_one_holder(make_recommended):
     """Clients read and write a counter without a version, so only the lock prevents lost increments."""
-    clients = three.clients(5)
-    clients[0].create(three.path, b"0")
+    cluster, path = make_recommended(3), "/shop"
+    shop = cluster.grant("shop", "--write", "/shop/")
+    clients = [shop.kazoo(timeout=SESSION_S, connection_retry=RETRY, command_retry=RETRY) for _ in range(5)]
+    sessions = [client.client_id for client in clients]
+    clients[0].create(path, b"0")
     fence = Fence()
 
     def work(client):
-        lock = client.Lock(three.path + "/lock")
+        lock = client.Lock(path + "/lock")
         with lock:
-            token = client.retry(client.get, f"{three.path}/lock/{lock.node}")[1].czxid
+            token = client.retry(client.get, f"{path}/lock/{lock.node}")[1].czxid
             fence.enter(client.client_id, token)
-            count = int(client.retry(client.get, three.path)[0])
-            client.retry(client.set, three.path, b"%d" % (count + 1))
+            count = int(client.retry(client.get, path)[0])
+            client.retry(client.set, path, b"%d" % (count + 1))
             fence.leave()
 
     workers = Workers(work, clients)
     for _ in range(2):
         before = fence.entered
         eventually(lambda: fence.entered > before + 20, 30, "the lock does not change hands")
-        three.kill_leader()
+        leader = cluster.leader()
+        leader.kill()
+        cluster.leader()
+        leader.serve()
+        cluster.settles()
     before = fence.entered
     eventually(lambda: fence.entered > before + 20, 30, "the lock no longer changes hands")
     workers.stop()
-    assert not fence.violations
-    clients[0].retry(clients[0].sync, three.path)
-    assert int(clients[0].retry(clients[0].get, three.path)[0]) == fence.entered
+    assert not fence.violations and sessions == [client.client_id for client in clients]
+    clients[0].retry(clients[0].sync, path)
+    assert int(clients[0].retry(clients[0].get, path)[0]) == fence.entered
 
 
 def test_election_has_one_winner(three):

@@ -2,7 +2,7 @@
 // answered after every part has passed a round that began later. The program ends when its input ends, or with an error
 // as soon as a part breaks a promise.
 //
-//   parts ENDPOINTS
+// It connects with the context of WITAN_CONTEXT.
 #include <atomic>
 #include <chrono>
 #include <cstdint>
@@ -14,6 +14,7 @@
 #include <thread>
 #include <vector>
 
+#include <witan/context.h>
 #include <witan/witan.h>
 
 using namespace std::chrono_literals;
@@ -74,18 +75,18 @@ class Keys {
 
   void operator()(int round) {
     const std::string value = std::to_string(round);
-    insist("put", [&] { return client_.put("/keys/a", "read " + value); });
-    const witan::Entry entry = insist("get", [&] { return client_.get("/keys/a"); });
+    insist("put", [&] { return client_.put("/shop/keys/a", "read " + value); });
+    const witan::Entry entry = insist("get", [&] { return client_.get("/shop/keys/a"); });
     require(entry.value == "read " + value, "a read sees every acknowledged change");
     const auto change = [&] {
-      return client_.transaction().if_unchanged(entry).put("/keys/a", value).put("/keys/b", value).commit();
+      return client_.transaction().if_unchanged(entry).put("/shop/keys/a", value).put("/shop/keys/b", value).commit();
     };
     bool repeated = false;
     auto changed = change();
     for (; unanswered(changed); changed = change()) repeated = true;
     require(changed || (repeated && changed.error().code == Code::Refused),
             "a transaction fails only for its condition");
-    const witan::Listing both = insist("list", [&] { return client_.list("/keys/"); });
+    const witan::Listing both = insist("list", [&] { return client_.list("/shop/keys/"); });
     require(both.entries.size() == 2, "a list has all keys");
     for (const witan::Entry& each : both.entries) require(each.value == value, "a transaction changes all keys");
   }
@@ -98,14 +99,14 @@ class Keys {
 class Changes {
  public:
   explicit Changes(const witan::Client& client)
-      : client_(client), cache_(client, "/changes/"),
-        watch_(client.watch("/changes/", [this](const auto& changes) { on_changes(changes); }, 1)) {}
+      : client_(client), cache_(client, "/shop/changes/"),
+        watch_(client.watch("/shop/changes/", [this](const auto& changes) { on_changes(changes); }, 1)) {}
 
   void operator()(int round) {
     const std::string value = std::to_string(round);
-    const Revision put = insist("put", [&] { return client_.put("/changes/a", value); });
+    const Revision put = insist("put", [&] { return client_.put("/shop/changes/a", value); });
     insist("cache", [&] { return cache_.wait_for(put, 60s); });
-    require(cache_.get("/changes/a")->value == value, "a cache has the changes for which it waited");
+    require(cache_.get("/shop/changes/a")->value == value, "a cache has the changes for which it waited");
     seen_.wait_for(put);
   }
 
@@ -137,11 +138,11 @@ class Locks {
 
  private:
   void take(const witan::Session& session, int round) {
-    const witan::Mutex mutex(session, "/locks/one");
+    const witan::Mutex mutex(session, "/shop/locks/one");
     const witan::Lock lock = insist("lock", [&] { return mutex.lock(60s); });
     require(++holders_ == 1, "a lock has one holder");
     require(lock.fencing_token() > last_token_.exchange(lock.fencing_token()), "tokens rise");
-    insist("locked put", [&] { return lock.transaction().put("/locked", std::to_string(round)).commit(); });
+    insist("locked put", [&] { return lock.transaction().put("/shop/locked", std::to_string(round)).commit(); });
     --holders_;
   }
 
@@ -154,7 +155,7 @@ class Locks {
 class Elections {
  public:
   explicit Elections(const witan::Client& client)
-      : session_(client, kTtl), election_(session_, "/leaders/one"),
+      : session_(client, kTtl), election_(session_, "/shop/leaders/one"),
         watch_(election_.observe([this](const auto& leader) {
           if (leader) return observed_.set(leader->fencing_token);
           if (leader.error().code != Code::NotFound) fail("observe: " + leader.error().message);
@@ -175,7 +176,7 @@ class Elections {
 
 class Counts {
  public:
-  explicit Counts(const witan::Client& client) : counter_(witan::Session(client, kTtl), "/counts/one") {}
+  explicit Counts(const witan::Client& client) : counter_(witan::Session(client, kTtl), "/shop/counts/one") {}
 
   void operator()(int) {
     auto count = counter_.add(1);
@@ -195,11 +196,11 @@ class Counts {
 // A member that sees another one join and leave.
 class Groups {
  public:
-  explicit Groups(const witan::Client& client) : client_(client), first_(client, "/groups/one", member("first")) {}
+  explicit Groups(const witan::Client& client) : client_(client), first_(client, "/shop/groups/one", member("first")) {}
 
   void operator()(int) {
     wait_for_members(1);
-    const witan::Group second(client_, "/groups/one", member("second"));
+    const witan::Group second(client_, "/shop/groups/one", member("second"));
     wait_for_members(2);
   }
 
@@ -222,9 +223,8 @@ class Groups {
 
 }  // namespace
 
-int main(int argc, char** argv) {
-  if (argc != 2) return 2;
-  const witan::Client client(argv[1]);
+int main() {
+  const witan::Client client = witan::connect_with_context().value();
   Keys keys(client);
   Changes changes(client);
   Locks locks(client);

@@ -1,9 +1,10 @@
 // Uses one recipe as its input says, and prints each result as a line. For tests/library/test_synchronization.py.
 //
-//   synchronizer ENDPOINTS NAME
+//   synchronizer NAME [--endpoints ENDPOINTS]
 //
 // A Holding prints "stopped" when its stop token is asked to stop, unless a command released the Holding.
 #include <witan/barrier.h>
+#include <witan/context.h>
 #include <witan/semaphore.h>
 #include <witan/shared_mutex.h>
 
@@ -48,10 +49,10 @@ struct Holder {
 
 }  // namespace
 
-int main(int, char** argv) {
-  const witan::Client client(argv[1]);
+int main(int argc, char** argv) {
+  const witan::Client client = argc > 2 ? witan::Client(argv[argc - 1]) : witan::connect_with_context().value();
   const witan::Session session(client, 3s);
-  const std::string name = argv[2];
+  const std::string name = argv[1];
   Holder holder;
   std::shared_ptr<witan::Round> round;
   size_t number = 0;
