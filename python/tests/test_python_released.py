@@ -4,7 +4,6 @@ import sys
 
 import pytest
 
-import harness
 import released_state
 import releases
 import witan
@@ -14,14 +13,14 @@ from released_installation import PARTS
 
 @pytest.mark.parametrize("version, program", [
     ("0.3.0", "released_python.py"),
-    pytest.param("0.4.0", "released_python_0_4.py", marks=pytest.mark.long),
+    ("0.4.0", "released_python_0_4.py"),
 ])
 def test_released_python_program_passes(tmp_path, version, program):
     """Together, the programs use each public class and function."""
     assert run(sys.executable, releases.FILES / program, cwd=tmp_path) == f"the Python program of {version} passes\n"
 
 
-@pytest.mark.parametrize("part", harness.in_long_run(*PARTS))
+@pytest.mark.parametrize("part", PARTS)
 def test_released_calls_of_functions_are_read_and_executed(tmp_path, part):
     with releases.members(1, tmp_path, *released_state.FLAGS) as (member,):
         releases.unpack("2863532-level11-killed", member.directory)

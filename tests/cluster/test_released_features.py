@@ -70,7 +70,7 @@ def check_placement(installation, part, last_token):
 
 
 @pytest.mark.parametrize("kind", [*harness.in_long_run("killed"), "backup"])
-@pytest.mark.parametrize("release", [*harness.in_long_run("d5b3b0e", "edab25c"), "2863532"])
+@pytest.mark.parametrize("release", [*harness.in_long_run("d5b3b0e"), *releases.in_upgrade_run("edab25c"), "2863532"])
 def test_released_features_open_whole(tmp_path, release, kind):
     recorded = json.loads((releases.FILES / f"{release}-features.json").read_text())
     with releases.members(1, tmp_path, *state.FLAGS) as (member,), Installation(member) as installation:
