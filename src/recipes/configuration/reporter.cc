@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "client/connection/backoff.h"
+#include "client/connection/error_kind.h"
 #include "foundation/base/guard.h"
 #include "foundation/env/timer.h"
 
@@ -73,6 +74,7 @@ class Reporter::Writer {
   bool doubt_ = false;          // a write may be executed late, because stored_ has not changed since
   bool late_creation_ = false;  // a write may be executed late if the key is deleted
   bool closed_ = false;
+  bool denied_ = false;                 // the program was notified of a denial, and no write has succeeded since
   client::Releases::UnderWay release_;  // from close() on
   env::Timer pause_;
   client::Backoff backoff_;
@@ -122,6 +124,7 @@ void Reporter::Writer::on_response(const client::TxnResponse& response, const st
   } else if (value == "") {
     stored_ = {};
   } else if (value) {
+    denied_ = false;
     stored_.value = *value;
     stored_.lease = lease_;
     stored_.mod_revision = response.header.revision;
@@ -136,6 +139,14 @@ void Reporter::Writer::on_error(const Error& error, bool wrote) {
   if (wrote && !client::certainly_not_done(error)) {
     doubt_ = true;
     if (stored_.mod_revision == 0) late_creation_ = true;
+  }
+  if (client::error_kind(error) == client::ErrorKind::PermissionDenied && !denied_ && !closed_) {
+    denied_ = true;
+    const std::string text = fmt::format(
+        "this program cannot answer pushes, because it may not write below {} (see "
+        "`witan grant --follow`): {}",
+        prefix_, error.message);
+    api_.troubles().report({Code::Refused, text});
   }
   if (error.code == Code::NotFound) session_.check(lease_);
   pause_.start(api_.pause(backoff_), [this] {

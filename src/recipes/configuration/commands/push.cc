@@ -19,6 +19,7 @@
 #include "program/cli/terminal.h"
 #include "program/cli/until_signal.h"
 #include "recipes/configuration/commands/commands.h"
+#include "recipes/configuration/commands/unasked_users.h"
 #include "recipes/configuration/format.h"
 
 namespace witan::cli {
@@ -76,17 +77,19 @@ std::string push_result_text(const PushResult& result) {
   return result ? fmt::format("{}version {} is active\n", answers, result.version) : answers;
 }
 
-std::string push_result_json(const PushResult& result) {
+std::string push_result_json(const PushResult& result, const std::vector<std::string>& unasked_users) {
   wire::JsonWriter out;
   const bool unknown = !result && result.outcome.error().code == Code::Unknown;
   out.open('{').key("activated").raw(unknown ? "null" : result ? "true" : "false").optional("version", result.version);
   if (!result) out.field("error", result.outcome.error().message);
   write_config_followers(out, result.followers);
+  out.optional("unasked_users", unasked_users);
   return out.optional("canaries", result.canaries).close('}').take() + "\n";
 }
 
-int print_push_result(const ClientCommand& command, std::string_view task, const PushResult& result) {
-  const int printed = print_now(command.json ? push_result_json(result) : push_result_text(result));
+int print_push_result(const ClientCommand& command, std::string_view task, const PushResult& result,
+                      const std::vector<std::string>& unasked_users) {
+  const int printed = print_now(command.json ? push_result_json(result, unasked_users) : push_result_text(result));
   if (!result) {
     const int exit_code = fail_with(command, task, result.outcome.error());
     return result.outcome.error().code == Code::NotFound && result.version == 0 ? kMissing : exit_code;
@@ -124,7 +127,9 @@ int run_config_push(const Client& client, const ClientCommand& command, const Ar
     if (stopped_by == 0) stopped_by = signal;
     stop.request_stop();
   });
-  const int exit_code = print_push_result(command, task, result);
+  std::vector<std::string> unasked_users;
+  if (result) unasked_users = warn_of_unasked_users(client, command.connection, arguments.text("NAME"));
+  const int exit_code = print_push_result(command, task, result, unasked_users);
   return stopped_by != 0 && !result ? kSignal + stopped_by : exit_code;
 }
 
