@@ -7,12 +7,39 @@ import os
 import pytest
 
 from commands import run_witan
-from secured_consul import ACL, ROOT, Key, add_method, start_server
+from recommended import CONSUL_PORT
+from secured_consul import ACL, ROOT, Agent, Key, add_method, start_server
+
+
+class ByContext:
+    """The recommended cluster as a target, with the calls of a secured_consul.Agent."""
+
+    ask = Agent.ask
+
+    def __init__(self, cluster):
+        self.cluster, self.operator = cluster, cluster.operator
+        self.shop = cluster.grant("shop", "--read", "/consul/app/", "--discover", "db")
+
+    def send(self, method, path, body=None, token=ROOT):
+        if token == ROOT:
+            return self.operator.consul(method, f"/v1/{path}", body)
+        return self.shop.https(CONSUL_PORT, method, f"/v1/{path}", body, {"X-Consul-Token": token})
+
+
+@pytest.fixture
+def new(make_recommended):
+    """The test runs on the operator's machine, and so does its Consul."""
+    target = ByContext(make_recommended())
+    with target.operator.inside():
+        yield target
 
 
 def run_import(source, target, *flags, code=0, token=ROOT):
-    done = run_witan("import", "consul", source.consul_listen, "--to", target.consul_listen, "--json", *flags,
-                     code=code, env=os.environ | {"CONSUL_HTTP_TOKEN": token})
+    words, variables = ("import", "consul", source.consul_listen, "--json", *flags), {"CONSUL_HTTP_TOKEN": token}
+    if isinstance(target, ByContext):
+        done = target.operator.execute("witan", *words, code=code, env=variables)
+    else:
+        done = run_witan(*words, "--to", target.consul_listen, code=code, env=os.environ | variables)
     assert ROOT not in done.stdout + done.stderr
     return json.loads(done.stdout) if done.stdout else done.stderr
 
@@ -32,8 +59,8 @@ def sides(stack, tmp_path, real_consul_program):
 
 
 @pytest.mark.long
-def test_clients_go_on_with_their_tokens_and_a_repetition_follows_changes(sides):
-    old, new = sides
+def test_clients_go_on_with_their_tokens_and_a_repetition_follows_changes(new, stack, tmp_path, real_consul_program):
+    old = start_server(stack, tmp_path, "old", real_consul_program, connect={"enabled": True})
     policy = old.ask("PUT", "acl/policy", {"Name": "app", "Rules": 'key_prefix "app/" { policy = "write" }'})
     old.ask("PUT", "acl/policy", {"Name": "open", "Rules": 'key "open" { policy = "read" }'})
     old.ask("PUT", "acl/token/00000000-0000-0000-0000-000000000002", {"Policies": [{"Name": "open"}]})
@@ -56,11 +83,11 @@ def test_clients_go_on_with_their_tokens_and_a_repetition_follows_changes(sides)
     old.ask("PUT", "config", {"Kind": "service-defaults", "Name": "db", "Protocol": "tcp"})
 
     assert counts(run_import(old, new, "--dry-run"), "written")["KV entries"] == 155
-    assert new.get("kv/open").status == 404
+    assert new.send("GET", "kv/open").status == 404
     run_import(old, new)
-    new.restart()
+    new.cluster.members[0].restart()
     assert entries(new) == entries(old) and new.ask("GET", f"acl/policy/{policy['ID']}")["Name"] == "app"
-    for server in sides:
+    for server in (old, new):
         attempts = (("app/1", secret), ("open", secret), ("open", ""), ("app/1", ""))
         assert [server.send("GET", f"kv/{key}", token=one).status for key, one in attempts] == [200, 403, 200, 403]
         assert server.ask("GET", "acl/token/self", token=secret)["AccessorID"] == token["AccessorID"]
@@ -77,6 +104,19 @@ def test_clients_go_on_with_their_tokens_and_a_repetition_follows_changes(sides)
     run_import(old, new, "--prune")
     assert entries(new) == entries(old) and new.send("GET", "kv/app/2", token=revoked["SecretID"]).status == 403
     assert "global-management" in run_import(old, new, code=1, token=secret)
+    assert new.shop.witan("consul", "kv", "get", "app/2") == "changed\n", "--prune keeps a grant"
+    assert new.shop.consul("GET", "/v1/catalog/service/db").json
+
+
+def test_import_needs_the_context_of_an_administrator_and_names_the_end_of_open_access(new, stack, tmp_path):
+    old = start_server(stack, tmp_path, "old", acl={})
+    old.ask("PUT", "kv/app/colour", "blue")
+    assert "administrator" in run_import(old, new, "--to-context", "shop.context", code=1)
+    assert "--to-context" in new.cluster.members[0].witan("import", "consul", old.consul_listen, code=2)
+    assert "without a token" in run_import(old, new, "--dry-run")["notes"][0]
+    new.operator.witan("grant", "ann", "--admin")
+    assert counts(run_import(old, new, "--to-context", "ann.context"), "written") == {"KV entries": 1}
+    assert entries(new) == entries(old)
 
 
 @pytest.mark.long

@@ -52,7 +52,8 @@ ConsulRecord record_at(const RecordPaths& paths, const wire::Json& record) {
   const std::string name = record["Name"].text(record["Description"].text());
   return {fmt::format("{} {}{}", paths.noun, id, name.empty() || name == id ? "" : " (" + name + ')'),
           {"PUT", ConsulUrl(paths.item + id).with("import"), object_of(picked(record, paths.fields))},
-          {"DELETE", ConsulUrl(paths.item + id)}};
+          {"DELETE", ConsulUrl(paths.item + id)},
+          id};
 }
 
 // The lists of the ACL system omit rules, secrets and configurations.

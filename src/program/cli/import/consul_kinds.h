@@ -20,7 +20,8 @@ struct ConsulRecord {
   std::string label;  // for the report; has no secret
   ConsulRequest write;
   ConsulRequest erase;
-  bool is_opaque = false;  // Witan hides a part, so each run writes the record
+  std::string public_id{};  // the id in Consul's paths, if the record has one
+  bool is_opaque = false;   // Witan hides a part, so each run writes the record
 };
 
 struct ConsulRecords {

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <string>
 #include "foundation/http/consul_error.h"
+#include "foundation/wire/granted_token.h"
 #include "program/cli/import/consul_copy.h"
 #include "program/cli/import/consul_kinds.h"
 
@@ -55,11 +56,24 @@ Result<bool> erase_record(ConsulCopy& copy, const ConsulRecord& record) {
   return false;
 }
 
-// Returns the number of records that only Witan has. The token of the import is none of them.
+// Agents and applications need their grants before the last run of the import, so --prune must not delete a grant.
+Result<> find_granted_records(ConsulCopy& copy) {
+  const wire::JsonDocument tokens(TRY(get_from(copy.target, ConsulUrl("acl/tokens"))));
+  for (const wire::Json token : tokens.root().items()) {
+    if (!token["Description"].text().starts_with(wire::kGrantDescription)) continue;
+    copy.granted.insert(token["AccessorID"].text());
+    for (const char* const links : {"Roles", "Policies"}) {
+      for (const wire::Json link : token[links].items()) copy.granted.insert(link["ID"].text());
+    }
+  }
+  return tokens.check();
+}
+
+// Returns the number of records that only Witan has, without the token of the import and without grants.
 Result<size_t> prune_records(ConsulCopy& copy, const ConsulRecords& wanted, const ConsulRecords& stored) {
   size_t surplus = 0;
   for (const auto& [id, record] : stored.by_id) {
-    if (wanted.by_id.contains(id) || id == copy.target.token) continue;
+    if (wanted.by_id.contains(id) || id == copy.target.token || copy.granted.contains(record.public_id)) continue;
     ++surplus;
     if (surplus <= kListedSurplus) copy.surplus.push_back(record.label);
     if (copy.command.prunes && !copy.command.dry_run) TRY(erase_record(copy, record));
@@ -128,6 +142,7 @@ Result<> copy_kind(ConsulCopy& copy, const ConsulKind& kind) {
 }  // namespace
 
 Result<> copy_records(ConsulCopy& copy, bool with_acls) {
+  if (with_acls && copy.command.uses_context()) TRY(find_granted_records(copy));
   for (const ConsulKind& kind : consul_kinds()) {
     if (with_acls || !kind.is_acl) TRY(copy_kind(copy, kind));
   }

@@ -37,6 +37,14 @@ bool hides_records(const std::string& rules) {
   });
 }
 
+// In Witan, this rule gives all rights that no other rule denies.
+bool writes_acls(const std::string& rules) {
+  return std::ranges::any_of(api::consul::parse_rules(rules).value_or(std::vector<auth::Rule>()),
+                             [](const auth::Rule& rule) {
+                               return rule.resource == auth::Resource::Acl && rule.level == auth::Rule::Level::Write;
+                             });
+}
+
 // A client agent without the block `acl` claims that there are no ACLs, while its servers filter each answer.
 Result<> check_servers_without_acls(const ConsulClient& client) {
   const wire::JsonDocument members(TRY(get_from(client, ConsulUrl("agent/members"))));
@@ -77,6 +85,28 @@ Result<bool> prove_full_sight(const ConsulClient& client, std::string_view flag)
           fmt::format(", and without the policy {}, whose denials hide records", policy.root()["Name"].text()));
     }
   }
+  return true;
+}
+
+Result<bool> prove_administrator(const ConsulClient& witan) {
+  const std::string needed = "the import needs the context of an administrator: ";
+  if (const Result<std::string> list = get_from(witan, ConsulUrl("acl/policies")); !list) {
+    if (http::consul_error_kind(list.error()) == http::ConsulErrorKind::AclsDisabled) return false;
+    if (http::consul_status(list.error()) != 403) return list.error();
+    return fail(Code::Refused, needed + list.error().message);
+  }
+  const Result<std::string> own = get_from(witan, ConsulUrl("acl/token/self"));
+  if (!own && own.error().code == Code::Unknown) return own.error();
+  if (!own) return true;  // the caller is a user, and has no token to examine
+  const std::set<std::string> ids = TRY(policies_of_token(witan, wire::JsonDocument(*own).root()));
+  bool has_all_rights = ids.contains(std::string(auth::kManagementPolicy));
+  for (const std::string& id : ids) {
+    const wire::JsonDocument policy(TRY(get_from(witan, ConsulUrl("acl/policy/" + id))));
+    const std::string rules = policy.root()["Rules"].text();
+    if (hides_records(rules)) return fail(Code::Refused, needed + "its token has denials, which hide records");
+    has_all_rights |= writes_acls(rules);
+  }
+  if (!has_all_rights) return fail(Code::Refused, needed + "its token may only read the ACLs");
   return true;
 }
 

@@ -10,6 +10,8 @@ namespace witan::cli {
 // Returns whether the cluster has ACLs. `flag` names the token in errors.
 // Error: Refused, unless the token has global-management, also through a role, and no denial that hides a record.
 Result<bool> prove_full_sight(const ConsulClient& client, std::string_view flag);
+// The same for a Witan that is reached by a context, whose caller may also be a user, or a token with `acl = "write"`.
+Result<bool> prove_administrator(const ConsulClient& witan);
 
 // Requires that the cluster has ACLs.
 Result<bool> denies_by_default(const ConsulClient& client);

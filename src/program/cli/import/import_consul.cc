@@ -7,6 +7,7 @@
 #include "core/auth/tables.h"
 #include "foundation/base/printable.h"
 #include "foundation/http/consul_error.h"
+#include "foundation/os/files/contexts.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/consul_actions.h"
@@ -31,17 +32,32 @@ Result<ConsulClient> client_of_side(const ImportConsul& command, const std::stri
   return read_consul_client(flags);
 }
 
+// The flag -context overrides all variables, so that Consul's token and certificates do not replace those of the
+// context.
+Result<ConsulClient> client_of_target(const ImportConsul& command) {
+  if (!command.uses_context()) return client_of_side(command, command.target, command.target_token_file);
+  std::string context = command.target_context;
+  if (context.empty()) context = TRY(os::Contexts::of_process().selected());
+  GoFlags flags{.given = {{"context", context}}};
+  if (!command.target.empty()) flags.given.emplace_back("http-addr", command.target);
+  if (!command.target_token_file.empty()) flags.given.emplace_back("token-file", command.target_token_file);
+  return read_consul_client(flags);
+}
+
 // Returns whether Consul has ACLs.
 Result<bool> check_sides(const ConsulCopy& copy) {
   const bool source_has_acls = TRY(prove_full_sight(copy.source, "--token-file"));
-  const bool target_has_acls = TRY(prove_full_sight(copy.target, "--to-token-file"));
+  const bool target_has_acls = TRY(copy.command.uses_context() ? prove_administrator(copy.target)
+                                                               : prove_full_sight(copy.target, "--to-token-file"));
   const wire::JsonDocument source(TRY(get_from(copy.source, ConsulUrl("agent/self"))));
   const wire::JsonDocument target(TRY(get_from(copy.target, ConsulUrl("agent/self"))));
   if (target.root()["Config"]["Revision"].text() != "witan") return fail(Code::Invalid, "--to names no Witan");
   const std::string datacenter = source.root()["Config"]["Datacenter"].text();
   if (target.root()["Config"]["Datacenter"].text() != datacenter) {
-    return fail(Code::Invalid,
-                fmt::format("start Witan as the datacenter {}, because rights and queries name it", datacenter));
+    return fail(
+        Code::Invalid,
+        fmt::format("start Witan as the datacenter {}, because rights and queries name it: see --consul-datacenter",
+                    datacenter));
   }
   if (source_has_acls && !target_has_acls) {
     return fail(Code::Invalid,
@@ -50,9 +66,11 @@ Result<bool> check_sides(const ConsulCopy& copy) {
   return source_has_acls;
 }
 
-Result<> warn_of_open_target(ConsulCopy& copy) {
-  const bool source_denies = TRY(denies_by_default(copy.source));
+Result<> compare_default_policies(ConsulCopy& copy, bool with_acls) {
+  const bool source_denies = with_acls && TRY(denies_by_default(copy.source));
   const bool target_denies = TRY(denies_by_default(copy.target));
+  if (!source_denies && target_denies)
+    copy.notes.emplace_back("the access without a token, which Witan denies: run `witan grant` for each client");
   if (!source_denies || target_denies) return {};
   copy.not_carried.emplace_back(
       "the default policy: Consul denies and Witan allows, so every client can read and change the data; start Witan "
@@ -116,9 +134,9 @@ std::string text_of_copy(const ConsulCopy& copy) {
 Result<int> run_consul_import(const ImportConsul& command) {
   ConsulCopy copy{.command = command};
   copy.source = TRY(client_of_side(command, command.source, ""));
-  copy.target = TRY(client_of_side(command, command.target, command.target_token_file));
+  copy.target = TRY(client_of_target(command));
   const bool with_acls = TRY(check_sides(copy));
-  if (with_acls) TRY(warn_of_open_target(copy));
+  TRY(compare_default_policies(copy, with_acls));
   const std::string incomplete = "the import is incomplete, and can be repeated";
   TRY(note_living_state(copy));
   TRY(in_context(incomplete, copy_records(copy, with_acls)));
@@ -148,6 +166,11 @@ Result<> ConsulCopy::excuse(std::string_view record, const Error& error) {
 }
 
 int import_consul(const ImportConsul& command) {
+  if (command.target.empty() && command.target_context.empty()) {
+    const Result<std::string> selected = os::Contexts::of_process().selected();
+    if (selected && selected->empty())
+      return fail_usage("--to or --to-context is required, because no context is selected");
+  }
   const Result<int> code = run_consul_import(command);
   if (!code) print_error("witan: " + code.error().message);
   return code.value_or(kError);

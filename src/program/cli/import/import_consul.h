@@ -7,13 +7,16 @@
 namespace witan::cli {
 
 struct ImportConsul {
-  std::string source;  // addresses of the HTTP API
-  std::string target;
+  std::string source;                               // addresses of the HTTP API
+  std::string target;                               // empty: the address in the context
+  std::string target_context;                       // empty: none if `target` is set, and else the selected one
   std::map<std::string, std::string> client_flags;  // of kConsulClientFlags, for both sides; an empty one is not set
   std::string target_token_file;
   bool prunes = false;
   bool dry_run = false;
   bool json = false;
+
+  bool uses_context() const { return target.empty() || !target_context.empty(); }
 };
 
 // Prints the report, and returns the exit code.
