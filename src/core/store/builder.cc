@@ -1,6 +1,9 @@
 #include "core/store/builder.h"
 
 #include <algorithm>
+#include <functional>
+#include <set>
+#include <string>
 #include <utility>
 
 #include <fmt/format.h>
@@ -41,10 +44,12 @@ struct StoreBuilder::Progress {
   std::unique_ptr<Store> store = std::make_unique<Store>();
   State* state = nullptr;  // the store's
   ReadRows rows;
+  std::set<std::string, std::less<>> implied;  // paths of the added znodes that have no key
 
   Result<> check(const BuiltZnode& znode) const;
   bool is_known(std::string_view path) const {
-    return path == "/" || (is_hidden(path) ? state->hidden.exists(path) : state->index.latest(path) != nullptr);
+    if (path == "/" || implied.contains(path)) return true;
+    return is_hidden(path) ? state->hidden.exists(path) : state->index.latest(path) != nullptr;
   }
 };
 
@@ -90,7 +95,11 @@ Result<> StoreBuilder::Progress::check(const BuiltZnode& znode) const {
   if (!is_acl(znode.acl)) return refuse(fmt::format("{} has a malformed access list", name));
   const Revision revision = state->revision;
   const bool made = stat.modified != Revision(0);
-  if (!made && !is_given(path)) return refuse(fmt::format("{} was never written", name));
+  const bool can_be_implied = stat.children > 0 && !is_hidden(path) && znode.kind == ZnodeKind::Ordinary &&
+                              stat.owner == LeaseId(0) && znode.value.empty() && !znode.value.is_null() &&
+                              stat.created_at.ms == 0 && stat.modified_at.ms == 0 && stat.created == Revision(0) &&
+                              stat.version == 0;
+  if (!made && !is_given(path) && !can_be_implied) return refuse(fmt::format("{} was never written", name));
   if (made && !is_given(path) && (stat.created < kFirst || stat.created > stat.modified)) {
     return refuse(
         fmt::format("{} was created at {:#x} and changed at {:#x}", name, stat.created.value, stat.modified.value));
@@ -135,7 +144,10 @@ Result<> StoreBuilder::add_znode(BuiltZnode znode) {
     return {};
   }
   if (children.created > 0) p.rows.directories.emplace_back(path, children);
-  if (!version) return {};
+  if (!version) {
+    p.implied.emplace(znode.path);
+    return {};
+  }
   Index::Place place = p.state->index.find(path);
   p.state->index.insert(place, path);
   const Revision at = version->mod_revision;

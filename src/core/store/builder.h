@@ -16,7 +16,7 @@ namespace witan::store {
 struct BuiltZnode {
   std::string_view path;
   Blob value;      // null differs from empty; stat.data_bytes is ignored
-  ZnodeStat stat;  // modified 0: never written, allowed only for the root and the fixed znodes below /zookeeper
+  ZnodeStat stat;  // modified 0: never written, so the root, a fixed znode below /zookeeper, or implied (core T2)
   Blob acl;        // encoded as in core/store/acl.h
   ZnodeKind kind = ZnodeKind::Ordinary;
   int64_t ttl_ms = 0;  // for ZnodeKind::Ttl

@@ -120,6 +120,9 @@ std::vector<std::string> losses_of(const store::Store& store) {
     return static_cast<size_t>(std::ranges::count(leases, kind, &store::LeaseInfo::kind));
   };
   const auth::Role* const anonymous = tables.role(auth::kAnonymousRole);
+  const auto needs_certificate = [&](const auth::User& user) {
+    return tables.settings.enabled && user.password.empty();
+  };
   const std::pair<size_t, std::string_view> kinds[] = {
       {count_acls(store), "ACLs of znodes are left out, so only etcd's roles protect their keys"},
       {count_quotas(store), "trees of ZooKeeper's quotas are left out"},
@@ -129,6 +132,9 @@ std::vector<std::string> losses_of(const store::Store& store) {
       {tables.tokens.size(), "tokens of Consul are left out"},
       {tables.policies.size(), "policies of Consul are left out"},
       {anonymous == nullptr ? 0 : anonymous->grants.size(), "rights of the role anonymous apply only to its users"},
+      {store.quotas().size(), "quotas of `witan quota` are left out"},
+      {static_cast<size_t>(std::ranges::count_if(tables.users, needs_certificate)),
+       "users without a password, such as root after `witan init`, need etcd's --client-cert-auth"},
       {store.alarms().size(), "active alarms are left out"},
   };
   std::vector<std::string> losses;

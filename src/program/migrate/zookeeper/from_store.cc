@@ -16,6 +16,7 @@
 #include "core/store/path.h"
 #include "foundation/base/check.h"
 #include "foundation/base/printable.h"
+#include "program/migrate/zookeeper/acl_names.h"
 #include "program/migrate/zookeeper/owner.h"
 
 namespace witan::migrate::zookeeper {
@@ -126,6 +127,22 @@ class StoreWalk {
     return known->second;
   }
 
+  // Witan matches an entry by the name of the user, after any kind of login. The export cannot renew the hash of a
+  // digest entry, because the store has no passwords.
+  void add_access_notes() {
+    std::vector<std::string>& notes = tree_.report.notes;
+    notes.emplace_back(
+        "left out: users, tokens and their rights; every client can read and change the znodes without an ACL");
+    if (const std::string names = names_in_acls(tree_, {"digest"}); !names.empty()) {
+      notes.push_back(
+          "needed: a digest login with the password from the time when the ACL was set, even if Witan's "
+          "password was renewed since, for the ACLs of " +
+          names);
+    }
+    if (const std::string names = names_in_acls(tree_, {"sasl", "x509"}); !names.empty())
+      notes.push_back("needed: a login by exactly that scheme and name, for the ACLs of " + names);
+  }
+
   void add_notes() {
     std::vector<std::string>& notes = tree_.report.notes;
     NotedKeys no_paths;
@@ -136,9 +153,7 @@ class StoreWalk {
     leased_.report(notes, "left out: the keys with a lease of etcd or Consul, or of a session that has ended");
     leased_parents_.report(notes, "changed: the keys with a lease and with children are persistent");
     secret_sessions_.report(notes, "changed: the sessions that began under access control cannot continue, and expire");
-    if (store_.access()->settings.enabled)
-      notes.emplace_back(
-          "left out: users, tokens and their rights; every client can read and change the znodes without an ACL");
+    if (store_.access()->settings.enabled) add_access_notes();
     if (!store_.quotas().empty()) notes.emplace_back("left out: the quotas of `witan quota`");
     with_ttl_.report(notes, "needed: -Dzookeeper.extendedTypesEnabled=true, or ZooKeeper deletes the TTL nodes");
     beyond_ascii_.report(notes, "needed: -Dfile.encoding=UTF-8, for the digest of the paths beyond ASCII");

@@ -112,6 +112,27 @@ void raise_child_counters(Imported& imported, const BaseZnodes& base) {
   }
 }
 
+// An export writes an implied znode (core T2) with czxid and mzxid 0, and the znode returns as an implied one. But if
+// the znode has got data or has no children any more, it needs a key, which is created at the time of that change.
+void create_former_implied_znodes(Imported& imported) {
+  size_t count = 0;
+  for (Znode& znode : imported.znodes) {
+    Stat& stat = znode.stat;
+    const bool was_implied = stat.czxid == 0 && znode.path != "/" && !store::is_hidden(znode.path);
+    if (!was_implied || (stat.mzxid == 0 && znode.children > 0)) continue;
+    if (stat.mzxid == 0) stat.mzxid = stat.pzxid;
+    stat.czxid = stat.mzxid;
+    stat.pzxid = std::max(stat.pzxid, stat.czxid);
+    stat.ctime_ms = stat.mtime_ms;
+    ++count;
+  }
+  if (count == 0) return;
+  imported.report.notes.push_back(
+      fmt::format("{} znodes had the czxid 0, as parents without a key in an export of "
+                  "Witan. Their czxid is now that of their last change.",
+                  count));
+}
+
 int64_t ttl_of(const Session& session) { return std::max<int64_t>(session.timeout_ms, 1); }
 
 std::unexpected<Error> differs(std::string_view what, std::string_view how) {
@@ -210,6 +231,7 @@ Result<std::unique_ptr<store::Store>> make_store(Imported& imported) {
   if (imported.last_zxid > kMaxZxid) return refuse(fmt::format("its last zxid is {:#x}", imported.last_zxid));
   const BaseZnodes base(imported.znodes);
   raise_child_counters(imported, base);
+  create_former_implied_znodes(imported);
   store::StoreBuilder builder(revision_after(imported.last_zxid));
   for (const Session& session : imported.sessions) {
     if (auto added = builder.add_session(store::LeaseId(session.id), ttl_of(session)); !added) {

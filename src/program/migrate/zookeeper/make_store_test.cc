@@ -98,6 +98,24 @@ TEST(MakeStore, AnswersLikeTheImportedZooKeeper) {
   EXPECT_EQ((*again)->lease_keys(store::LeaseId(kSession)).size(), 1u);
 }
 
+TEST(MakeStore, ExportedImpliedZnodeGetsAKeyOnlyIfItNeedsOne) {
+  Znode written = given("/written", 1, 1, 5);
+  written.stat.mzxid = 9;
+  written.stat.version = 1;
+  Imported imported{.znodes = {given("/", 3, 3, 5), given("/emptied", 0, 1, 8), given("/kept", 1, 1, 4),
+                               given("/kept/a", 1, 1, 4), znode("/kept/a/b", 4), written, znode("/written/a", 5)},
+                    .acls = {kMixed},
+                    .last_zxid = 9};
+  const auto made = make_store(imported);
+  ASSERT_TRUE(made) << made.error().message;
+  const auto store = store::restore(store::snapshot_of(**made)).value();
+  EXPECT_TRUE(compare(*store, imported));
+  EXPECT_FALSE(store->get("/kept"));
+  EXPECT_FALSE(store->get("/kept/a"));
+  EXPECT_EQ(store->get("/emptied")->create_revision, store::Revision(8));
+  EXPECT_EQ(store->get("/written")->create_revision, store::Revision(9));
+}
+
 // compare() finds a difference in everything that a client can see.
 TEST(MakeStore, CompareFindsEveryDifference) {
   Imported imported = everything();
