@@ -65,21 +65,80 @@ def contents(etcd, first):
     return last, keys, events, sorted((one.ID, one.grantedTTL, sorted(one.keys)) for one in leases), users, roles
 
 
-@pytest.mark.parametrize("seed", [0, 1, *harness.in_long_run(*range(2, 12))])
-def test_data_moves_to_three_members_and_back(new_cluster, tmp_path, seed):
-    rng, first = random.Random(seed), 1
-    old = new_cluster("old", harness.EtcdServer).start()[0]
+def save_random_data(old, rng, compacts, snapshot):
+    """Returns the first revision of the history, and the contents."""
+    first = 1
     with access.Callers(old) as callers:
         callers.root.add_user("app", b"a", b"c", kind=access.READ)
         callers.root.call("UserAdd", name="machine", options={"no_password": True})
         change_at_random(callers.root, rng, 60)
-        if seed % 2:
+        if compacts:
             first = callers.root.get(b"a").header.revision - 3
             callers.root.call("Compact", revision=first, physical=True)
         change_at_random(callers.root, rng, 30)
         before = contents(callers.root, first)
-    witan("backup", tmp_path / "etcd.db", "--endpoints", old.endpoint, ROOT)
+    witan("backup", snapshot, "--endpoints", old.endpoint, ROOT)
+    return first, before
 
+
+def test_data_and_users_move_to_three_founders_and_back(new_cluster, make_recommended, tmp_path, stack):
+    rng, old = random.Random(1), new_cluster("old", harness.EtcdServer).start()[0]
+    first, (_, keys, events, leases, *rights) = save_random_data(old, rng, True, tmp_path / "etcd.db")
+    cluster = make_recommended(3, f"--election-ms 500 --restore-from {tmp_path}/etcd.db")
+    operator = cluster.operator
+    assert "nothing was written" in operator.witan("import", "etcd", tmp_path / "etcd.db", "--dry-run")
+    # The members register their nodes in later revisions.
+    root = stack.enter_context(access.Caller(old))
+    root.channel = operator.etcd().channel
+    _, new_keys, new_events, new_leases, *new_rights = contents(root, first)
+    assert (new_keys[:len(keys)], new_events[:len(events)], new_rights) == (keys, events, rights)
+    assert leases and all(lease in new_leases for lease in leases)
+    app = "--user=app:" + access.password_of("app")
+    operator.witan("put", "a", "1")
+    assert operator.witan("get", "a", app) == "1" and "denied" in operator.witan("put", "a", "2", app, code=1)
+    operator.witan("grant", "machine", "--renew", "--write", "b", "--certificate", "cluster.secret")
+    machine = cluster.application("machine", "machine")
+    machine.witan("put", "b", "in Witan", "--cert=machine.pem", "--key=machine.pem")
+    operator.witan("export", "etcd", tmp_path / "back.db")
+
+    new = new_cluster("new", harness.EtcdServer)[0]
+    restore_into_etcd(new, tmp_path / "back.db")
+    with access.Caller(new.start().wait_ready(), "root").log_in() as back:
+        assert contents(back, first)[1][:len(new_keys)] == new_keys
+    assert witan("get", "b", "--user=machine:" + machine.field("password"), endpoints=new.endpoint) == "in Witan"
+
+
+@pytest.mark.long
+def test_open_snapshot_is_secured_and_its_export_returns_with_a_hold(saved, make_recommended):
+    cluster = make_recommended(1, "--election-ms 500", start=False)
+    operator, (member,) = cluster.operator, cluster.members
+    (member.folder / "cut.db").write_bytes(saved.read_bytes()[:-1])
+    member.serve("--restore-from cut.db")
+    assert member.process.wait(60) == 1 and "cut.db is damaged" in member.log()
+    cluster.start(f"--restore-from {saved}")
+    shop = cluster.grant("shop", "--write", "k")
+    assert shop.witan("get", "k") == "new" and "each client needs credentials" in member.log()
+    assert "user name is empty" in shop.https(2379, "POST", "/v3/kv/range", {"key": "aw=="}).text
+    root = operator.etcd()
+    root.put(b"lock", lease=root.call("LeaseGrant", TTL=600).ID)
+    operator.witan("quota", "set", "k", "--keys", 5)
+    report = operator.witan("export", "etcd", "back.db")
+    assert "users without a password" in report and "`witan quota` are left out: 1" in report
+    lost = root.put(b"k", b"lost").header.revision
+
+    member.wipe()
+    cluster.start("--restore-from ../ops/back.db --hold-writes 100ms")
+    assert shop.witan("get", "k") == "new"
+    assert json.loads(shop.witan("put", "k", "again", "--json", "--timeout=30s"))["revision"] > lost + 10**8
+    operator.witan("get", "lock", code=4)
+    operator.witan("grant", "shop", "--renew", "--write", "/consul/")
+    operator.witan("consul", "kv", "put", "-context=shop.context", "a", "1")
+
+
+@pytest.mark.parametrize("seed", [0, *harness.in_long_run(*range(1, 8))])
+def test_data_moves_to_three_members_and_back(new_cluster, tmp_path, seed):
+    rng, old = random.Random(seed), new_cluster("old", harness.EtcdServer).start()[0]
+    first, before = save_random_data(old, rng, seed % 2, tmp_path / "etcd.db")
     members = new_cluster("witan", WitanAsEtcd, 3)
     reports = [import_into(server, tmp_path / "etcd.db") for server in members.servers]
     assert {(one["revision"], one["history_from"], one["users"]) for one in reports} == {(before[0], first, 3)}
@@ -97,7 +156,9 @@ def test_data_moves_to_three_members_and_back(new_cluster, tmp_path, seed):
         eventually(lambda: access.outcome(lambda: root.put(b"last")) == "OK")
         after = contents(root, first)
         assert not root.call("Alarm").alarms
-    assert "cannot hold" not in witan("export", "etcd", tmp_path / "back.db", "--endpoints", members.endpoints, ROOT)
+    (note,) = json.loads(witan("export", "etcd", tmp_path / "back.db", ROOT, "--json",
+                               endpoints=members.endpoints))["notes"]
+    assert note.startswith("users without a password")
 
     new = new_cluster("new", harness.EtcdServer)[0]
     restore_into_etcd(new, tmp_path / "back.db")

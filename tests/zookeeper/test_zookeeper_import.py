@@ -351,9 +351,8 @@ def test_text_report(filled):
 # ------------------------------------------------------------------ serving the imported data
 
 
-def test_witan_serves_the_same_data_after_the_import(start, take_over):
-    server = start()
-    found, life = fill(server, seed=21)
+def test_witan_serves_the_same_data_after_the_import(filled, take_over):
+    server, found, life = filled
     cluster = take_over(server)
     assert f"nodes: {len(found)} (" in cluster.report
     assert "digest check: the tree matches ZooKeeper's digests" in cluster.report

@@ -52,7 +52,8 @@ Result<> check_file_of_directory(const config::Config& config, const node::Ident
   return fail(Code::Invalid,
               fmt::format("the cluster in {} was not founded with {}: {}", config.data_dir, config.cluster.path,
                           origin ? "copy the cluster file from another member, or use an empty --data-dir"
-                                 : "make a file for it with `witan init --adopt`, or use an empty --data-dir"));
+                                 : "make a file for it with `witan init --adopt`, or use an empty --data-dir, "
+                                   "with --restore-from for a backup or the data of etcd or ZooKeeper"));
 }
 
 // The recovery gives the cluster a new id, so a later start with the same setting changes nothing.
@@ -95,9 +96,11 @@ Result<BackupReader> backup_reader_of(const config::Config& config) {
     const auto log = os::make_log_sink({.format = restore.target->log_format, .level = restore.target->log_level});
     Result<node::Backup> backup = read_for_founding(restore, disk, Logger(log.get(), "founding"));
     if (!backup) {
-      absl::StrReplaceAll(
-          {{"--key-file", "--restore-key-file"}, {"--to", "--restore-to"}, {"--history", "--restore-history"}},
-          &backup.error().message);
+      absl::StrReplaceAll({{"--key-file", "--restore-key-file"},
+                           {"--to", "--restore-to"},
+                           {"--history", "--restore-history"},
+                           {"--skip-hash-check", "`witan import etcd --skip-hash-check`"}},
+                          &backup.error().message);
     }
     return backup;
   };

@@ -15,8 +15,19 @@
 namespace witan::server {
 namespace {
 
+// Runs before the file is read, which can take long.
+Result<> check_import_target(const ImportEtcd& options, const config::Config& target, env::Disk& disk) {
+  if (!options.has_name && target.initial_cluster.size() > 1) {
+    return fail(Code::Invalid, "--initial-cluster has several members: say with --name which of them this is");
+  }
+  TRY(node::make_initial_identity(node_options(target), ""));
+  return node::check_vacant(node_options(target), disk);
+}
+
+}  // namespace
+
 Result<migrate::etcd::Imported> read_etcd_snapshot(const ImportEtcd& options, env::Disk& disk,
-                                                   cli::Progress& progress) {
+                                                   const migrate::etcd::OnProgress& progress) {
   using migrate::etcd::Checksum;
   if (disk.list(options.file)) {
     return fail(Code::Invalid,
@@ -29,7 +40,7 @@ Result<migrate::etcd::Imported> read_etcd_snapshot(const ImportEtcd& options, en
     return fail(Code::Invalid, fmt::format("{}: it is a backup of Witan, which `witan restore` reads", options.file));
   }
   auto imported = migrate::etcd::import_snapshot(
-      *file, options.skip_hash_check ? Checksum::Optional : Checksum::Required, progress.callback());
+      *file, options.skip_hash_check ? Checksum::Optional : Checksum::Required, progress);
   if (imported) return imported;
   const Error& error = imported.error();
   if (error.code != Code::Corrupt) return fail(error.code, fmt::format("{}: {}", options.file, error.message));
@@ -37,21 +48,10 @@ Result<migrate::etcd::Imported> read_etcd_snapshot(const ImportEtcd& options, en
                                       options.file, error.message));
 }
 
-// Runs before the file is read, which can take long.
-Result<> check_import_target(const ImportEtcd& options, const config::Config& target, env::Disk& disk) {
-  if (!options.has_name && target.initial_cluster.size() > 1) {
-    return fail(Code::Invalid, "--initial-cluster has several members: say with --name which of them this is");
-  }
-  TRY(node::make_initial_identity(node_options(target), ""));
-  return node::check_vacant(node_options(target), disk);
-}
-
-}  // namespace
-
 Result<std::string> import_etcd(const ImportEtcd& options, const node::DiskContext& context) {
   if (options.target) TRY(check_import_target(options, *options.target, context.disk));
   cli::Progress progress;
-  migrate::etcd::Imported imported = TRY(read_etcd_snapshot(options, context.disk, progress));
+  migrate::etcd::Imported imported = TRY(read_etcd_snapshot(options, context.disk, progress.callback()));
   wire::JsonWriter json;
   cli::write_contents(json.open('{').field("file", options.file), *imported.store);
   json.field("notes", imported.notes);

@@ -1,5 +1,6 @@
 #include "program/main/restore.h"
 
+#include <optional>
 #include <utility>
 
 #include <absl/strings/str_split.h>
@@ -8,6 +9,7 @@
 #include "program/cli/cluster/backup_file.h"
 #include "program/cli/cluster/contents.h"
 #include "program/cli/recovery/backup_place.h"
+#include "program/main/foreign_source.h"
 #include "program/main/restore_archive.h"
 #include "program/server/node_options.h"
 
@@ -62,11 +64,23 @@ Result<RestoreSource> read_source(const Restore& options, env::Disk& local, Rest
 Result<node::Backup> read_for_founding(const Restore& options, env::Disk& disk, const Logger& log) {
   log.info("no member answers, so {} is read for a new cluster", options.file);
   RestoreReport report;
-  node::Backup backup = TRY(read_source(options, disk, report)).backup;
-  const OldClientPlan plan = plan_for_old_clients(*backup.store, 0, options.sessions, report.archive_ends);
-  backup.revision_bump = plan.revision_bump;
-  backup.plan = plan.steps;
-  const std::string text = report.text + describe(options, *backup.store) + plan.text();
+  std::string& text = report.text;
+  std::optional<node::Backup> foreign = TRY(read_foreign_source(options, disk, text));
+  node::Backup backup = foreign ? std::move(*foreign) : TRY(read_source(options, disk, report)).backup;
+  if (!foreign) text += describe(options, *backup.store);
+  if (!backup.store->access()->settings.enabled && options.target->cluster.file->founders != 0)
+    text += "access control was off and will be on, so each client needs credentials: see `witan grant --help`\n";
+  // A migration stops the old service first and loses no write, so its clients may keep their leases and revisions.
+  if (foreign && !options.sessions.hold_writes) {
+    text +=
+        "revisions, leases and sessions continue. If clients wrote after this data was saved, begin again with "
+        "empty data directories and --hold-writes\n";
+  } else {
+    const OldClientPlan plan = plan_for_old_clients(*backup.store, 0, options.sessions, report.archive_ends);
+    backup.revision_bump = plan.revision_bump;
+    backup.plan = plan.steps;
+    text += plan.text();
+  }
   for (const auto line : absl::StrSplit(text, '\n', absl::SkipEmpty())) log.info("{}", std::string(line));
   return backup;
 }

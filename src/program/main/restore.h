@@ -14,7 +14,8 @@ namespace witan::server {
 // directory and say what to do.
 Result<std::string> restore(const Restore& options, const node::DiskContext& context);
 
-// Reads the backup of `witan serve --restore-from`, with its plan for old clients, and logs the report.
+// Reads the backup, or the data of etcd or ZooKeeper, of `witan serve --restore-from`, with its plan for old clients,
+// and logs the report.
 Result<node::Backup> read_for_founding(const Restore& options, env::Disk& disk, const Logger& log);
 
 }  // namespace witan::server

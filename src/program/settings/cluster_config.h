@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -28,7 +29,12 @@ struct ClusterConfig {
   std::string restore_to;
   std::string restore_history;
   std::string restore_key_file;
+  std::string restore_log_dir;             // dataLogDir, if restore_from is a dataDir of ZooKeeper
+  std::set<std::string> restore_founders;  // empty: those of the file
   std::optional<Duration> hold_writes;
+  // Derived from the seeds, for clients that follow the membership.
+  std::vector<std::string> names_for_etcd_clients;
+  bool hides_zookeeper_ips = false;
 };
 
 }  // namespace witan::config

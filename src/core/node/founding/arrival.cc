@@ -86,6 +86,12 @@ Result<BootstrapState> Arrival::recall() const {
     log_.info("{} only joins, because the founders are {}", options_.name, fmt::join(plan_.named_founders, ", "));
   const bool cluster_has_existed = former_ || plan_.abandoned_cluster != 0;
   if (is_founder && !cluster_has_existed) known.own.expect = plan_.founders;
+  if (plan_.read_backup && known.own.expect == 0 && !cluster_has_existed) {
+    log_.warn(
+        "this server is no founder, and waits for others to restore the {}cluster: to change that, name it in "
+        "--restore-founders on all servers, and do not set --may-found false",
+        plan_.is_adopted ? "adopted " : "");
+  }
   known.own.founders = candidacy.founders;
   known.own.token = candidacy.founders.empty() ? plan_.file_id : candidacy.token;
   if (former_ && former_->cluster_id != plan_.abandoned_cluster) known.former_cluster = former_->cluster_id;
@@ -112,7 +118,8 @@ Result<> Arrival::found() {
   Options founder = options_;
   founder.peer_url = "http://" + self->address;
   founder.initial_cluster = first_members(founders);
-  founder.token = token_of({plan_.file_id, backup_ ? access_revision_of(*backup_->store) : 0}, founders);
+  const Origin origin{plan_.file_id, backup_ ? access_revision_of(*backup_->store) : 0};
+  founder.token = plan_.is_adopted ? adopted_token_of(plan_.file_id, founders) : token_of(origin, founders);
   if (!backup_)
     return initialize_directory(founder, context_, TRY(make_initial_identity(founder, self->directory_uuid)));
   lock_.reset();  // the restore takes the lock itself

@@ -28,6 +28,7 @@ struct ArrivalPlan {
   std::set<std::string> named_founders{};  // as in BootstrapState
   uint64_t abandoned_cluster = 0;
   std::function<Result<Backup>()> read_backup{};  // the first state of a new cluster; null: an empty one
+  bool is_adopted = false;  // the file is of `witan init --adopt`, so a founding does not switch access control on
 };
 
 // Holds the lock of the directory and the peer port, so destroy it before Node::open().

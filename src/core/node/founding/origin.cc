@@ -17,13 +17,21 @@ namespace {
 
 constexpr std::string_view kOriginMark = "witan-init";
 
+uint64_t hash_of_directories(const std::vector<Founder>& founders) {
+  std::string directories;
+  for (const Founder& founder : founders) directories += founder.directory_uuid;
+  return make_cluster_id({}, directories);
+}
+
 }  // namespace
 
 std::string token_of(const Origin& origin, const std::vector<Founder>& founders) {
-  std::string directories;
-  for (const Founder& founder : founders) directories += founder.directory_uuid;
   return fmt::format("{} {} {} {:x}", kOriginMark, origin.file_id, origin.access_revision,
-                     make_cluster_id({}, directories));
+                     hash_of_directories(founders));
+}
+
+std::string adopted_token_of(std::string_view file_id, const std::vector<Founder>& founders) {
+  return fmt::format("witan-adopted {} {:x}", file_id, hash_of_directories(founders));
 }
 
 std::optional<Origin> origin_of(std::string_view token) {

@@ -18,6 +18,8 @@ struct Origin {
 
 // The ids of the founders and of the cluster are computed from the token, and so depend on the founders' directories.
 std::string token_of(const Origin& origin, const std::vector<Founder>& founders);
+// The same for the restore of an adopted cluster, which has no Origin.
+std::string adopted_token_of(std::string_view file_id, const std::vector<Founder>& founders);
 // Nullopt if the cluster was not founded from a cluster file.
 std::optional<Origin> origin_of(std::string_view token);
 

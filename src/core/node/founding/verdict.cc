@@ -210,6 +210,15 @@ std::string wrong_clock(const ServerReport& own, const Round& round) {
   return reason;
 }
 
+// Continues the reason of a wait with the named founders that have not answered as founders.
+std::string missing_founders(const BootstrapState& known, const Round& round) {
+  std::set<std::string> missing = known.named_founders;
+  std::erase_if(missing, [&](const std::string& name) { return report_by_name(known, round, name) != nullptr; });
+  if (missing.empty()) return {};
+  return fmt::format("; missing founders: {} (for a restore, --restore-founders names others)",
+                     fmt::join(missing, ", "));
+}
+
 // Steps 1 and 2: returns Wait with the list to promise, if there is one. A directory's UUID promises only one list, so
 // two clusters never share a directory. The list of another server is adopted unchanged, because a list that is built
 // again could have newer addresses, and would then never be equal.
@@ -224,7 +233,7 @@ Verdict propose_directories(const BootstrapState& known, const Round& round) {
   }
   if (!verdict.founders.empty()) return verdict;
   const Result<Addresses> addresses = choose_founders(known, round);
-  if (!addresses) return wait_because(addresses.error().message);
+  if (!addresses) return wait_because(addresses.error().message + missing_founders(known, round));
   verdict.founders = judge_founders(known.own, *addresses, round).founders;
   return verdict;
 }

@@ -42,18 +42,35 @@ class WaitingProbes final : private api::HttpHandler {
   Guard guard_;
 };
 
+// A file of `witan init --adopt` founds only a restored cluster, with one founder for each seed. A single seed may be
+// the name of any number of servers, each of which could then restore a cluster of its own.
+size_t number_of_founders(const config::ClusterConfig& cluster) {
+  const config::ClusterFile& file = *cluster.file;
+  if (!cluster.restore_founders.empty()) return cluster.restore_founders.size();
+  if (file.founders != 0 || cluster.restore_from.empty()) return file.founders;
+  if (!file.named_founders.empty()) return file.named_founders.size();
+  return file.seeds.size() > 1 ? file.seeds.size() : 0;
+}
+
+node::founding::ArrivalPlan plan_of_arrival(const config::Config& config) {
+  const config::ClusterConfig& cluster = config.cluster;
+  // A spare that has replaced a voter still has the setting --spare.
+  const bool only_joins = (config.spare || config.join_existing) && !cluster.restore_founders.contains(config.name);
+  return {.file_id = cluster.file->id,
+          .founders = cluster.may_found && !only_joins ? number_of_founders(cluster) : 0,
+          .named_founders = cluster.restore_founders.empty() ? cluster.file->named_founders : cluster.restore_founders,
+          .abandoned_cluster = cluster.abandoned_cluster,
+          .is_adopted = cluster.file->founders == 0};
+}
+
 }  // namespace
 
 Result<bool> arrive(const config::Config& config, const node::Options& options, const Entrance::Parts& parts,
                     std::function<Result<node::Backup>()> read_backup) {
-  const config::ClusterFile& file = *config.cluster.file;
-  const bool may_found = config.cluster.may_found && !config.spare && !config.join_existing;
-  node::founding::ArrivalPlan plan{.file_id = file.id,
-                                   .founders = may_found ? file.founders : 0,
-                                   .named_founders = file.named_founders,
-                                   .abandoned_cluster = config.cluster.abandoned_cluster,
-                                   .read_backup = std::move(read_backup)};
-  StartupWait wait(parts.loop, parts.supervisor, Logger(parts.environment.log, "founding"));
+  const Logger log(parts.environment.log, "founding");
+  node::founding::ArrivalPlan plan = plan_of_arrival(config);
+  plan.read_backup = std::move(read_backup);
+  StartupWait wait(parts.loop, parts.supervisor, log);
   node::founding::Arrival arrival(options, std::move(plan), parts.environment);
   WaitingProbes probes(parts.loop, arrival);
   for (const env::Address& address : config.etcd.metrics_listen) TRY(probes.listen(parts.clients, address));
