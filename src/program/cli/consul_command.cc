@@ -1,4 +1,5 @@
 #include "program/cli/consul_command.h"
+#include "program/cli/remote_identity.h"
 
 #include <unistd.h>
 
@@ -210,6 +211,7 @@ Result<int> run_consul_action(const ConsulCommand& command, std::span<const std:
   }
   if (offline) return command.action({}, flags);
   const ConsulClient client = TRY(in_context("Error connecting to Consul agent", read_consul_client(flags)));
+  warn_if_anonymous_in_datacenter(client);
   Result<int> code =
       command.action != nullptr ? command.action(client, flags) : command.with_files(client, flags, read);
   if (code) return code;
