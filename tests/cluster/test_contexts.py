@@ -77,6 +77,7 @@ def test_damaged_and_swapped_files_are_refused(at_home, tmp_path):
     assert at_home("cluster trust cluster.secret") == authority
     assert "another kind of file" in at_home("get a --context ./cluster.secret", 2)
     for damaged, complaint in (
+        ("", "the file is empty"),
         (text[:-4], "copy the file again"),
         (text.replace('keys = "', 'keys = "0'), "keys are damaged"),
         (text.replace("seeds =", "seed ="), "line 4"),

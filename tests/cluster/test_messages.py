@@ -42,7 +42,7 @@ def test_damaged_or_foreign_credentials_are_named_and_write_nothing(recommended,
     for damaged, complaint in (
         (foreign, "copy.context may be damaged, or belong to another cluster"),
         (re.sub(r'((password|token) = ").{8}', r"\g<1>00000000", text), "credentials of the context copy.context"),
-        (re.sub("(BEGIN CERTIFICATE-----\n).*\n", r"\1", text), f"cannot use '{copy}'"),
+        (re.sub("(BEGIN CERTIFICATE-----\n).*\n", r"\1", text), "a certificate is damaged"),
     ):
         copy.write_text(damaged)
         for line in ("status --context {}", "put /consul/job/x 1 --context {}", "consul kv put -context {} job/x 1"):

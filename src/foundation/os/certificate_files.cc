@@ -61,7 +61,9 @@ Result<FileContents> parse_pem(const std::string& bytes, std::string password) {
   while (X509* const next = PEM_read_bio_X509_AUX(pem.get(), nullptr, copy_pass_phrase, &password)) {
     out.certificates.emplace_back(next);
   }
-  if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) return fail(Code::Invalid, take_file_error());
+  if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
+    return fail(Code::Invalid, fmt::format("a certificate is damaged ({}): copy the file again", take_file_error()));
+  }
   pem.reset(BIO_new_mem_buf(text.c_str(), -1));
   if (text.contains("PRIVATE KEY-----")) {
     out.key.reset(PEM_read_bio_PrivateKey(pem.get(), nullptr, copy_pass_phrase, &password));

@@ -102,6 +102,7 @@ std::string CredentialText::get(std::string_view name) const {
 
 Result<CredentialText> parse_credential_text(std::string_view bytes, const CredentialFormat& format) {
   const std::string text = TRY(normalize_text(bytes));
+  if (witan::trimmed(text).empty()) return fail(Code::Invalid, "the file is empty: copy the file again");
   return CredentialReader(text, format).read();
 }
 
