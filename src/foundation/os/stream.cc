@@ -38,7 +38,11 @@ std::string remote_of(const asio::ip::tcp::socket& socket) {
   const auto endpoint = socket.remote_endpoint(error);
   if (error) return "?";  // already disconnected; the first read reports it
   if (endpoint.data()->sa_family == AF_UNIX) return "localhost:0";
-  return env::Address{.host = endpoint.address().to_string(), .port = endpoint.port()}.text();
+  // A listener on "::" sees an IPv4 client as ::ffff:10.0.0.1, which no ACL for 10.0.0.1 would match.
+  asio::ip::address address = endpoint.address();
+  if (address.is_v6() && address.to_v6().is_v4_mapped())
+    address = asio::ip::make_address_v4(asio::ip::v4_mapped, address.to_v6());
+  return env::Address{.host = address.to_string(), .port = endpoint.port()}.text();
 }
 
 bool has_undelivered_bytes(asio::ip::tcp::socket& socket) {
