@@ -23,7 +23,7 @@ std::string advice_for_verdict(long verdict, const CertificateFiles& files) {
     case X509_V_ERR_INVALID_PURPOSE: return "replace the server's certificate";
     default: break;
   }
-  if (files.authorities.empty()) return "name the file with the server's authority (cacert)";
+  if (files.authorities.empty()) return "name the file with the server's authority (cacert), or use a context";
   return fmt::format("add the server's authority to '{}'", files.authorities);
 }
 
@@ -55,7 +55,11 @@ std::optional<std::string> advice_for_failure(const SSL* ssl, const TlsStream::R
   if (role.verify && verdict != X509_V_OK) return advice_for_verdict(verdict, files);
   const unsigned long error = ERR_peek_last_error();
   if (ERR_GET_LIB(error) != ERR_LIB_SSL) return std::nullopt;
-  return advice_for_alert(ERR_GET_REASON(error) - SSL_AD_REASON_OFFSET, files);
+  const int alert = ERR_GET_REASON(error) - SSL_AD_REASON_OFFSET;
+  // A server sends the second alert if it knows another authority with the same name.
+  const bool is_untrusted = alert == SSL_AD_UNKNOWN_CA || alert == SSL_AD_DECRYPT_ERROR;
+  if (is_untrusted && !role.policy->trust_advice.empty()) return role.policy->trust_advice;
+  return advice_for_alert(alert, files);
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -12,6 +13,11 @@
 #include "foundation/base/time.h"
 
 namespace witan::os {
+
+class TlsCredentials;
+
+// The only item of PeerInfo::identities for a server that TlsPolicy::linked_servers has admitted.
+inline constexpr std::string_view kLinkedServer = "a server of another datacenter";
 
 enum class ClientCertificates : uint8_t {
   Ignored,
@@ -42,6 +48,12 @@ struct TlsPolicy {
   // this name, or without a certificate, must begin with `guest_preface`.
   std::string server_name{};
   std::string guest_preface{};
+  // A port also accepts the server certificates of these authorities; null: none. Such a connection must begin with
+  // `link_preface`, and PeerInfo has none of its certificate's names, so that these authorities cannot name a user.
+  std::shared_ptr<const TlsCredentials> linked_servers{};
+  std::string link_preface{};
+  // Replaces the usual advice for a client whose authority the server does not trust.
+  std::string trust_advice{};
   // Among members, one name of the server must satisfy this function; null: no such rule.
   std::function<bool(std::string_view)> is_server_name{};
   bool verifies_server = true;

@@ -19,7 +19,7 @@
 namespace witan::os {
 namespace {
 
-const TlsStream::Role& ruled_role(const SSL* ssl) { return *static_cast<TlsStream::Role*>(SSL_get_app_data(ssl)); }
+TlsStream::Role& ruled_role(const SSL* ssl) { return *static_cast<TlsStream::Role*>(SSL_get_app_data(ssl)); }
 
 // Returns an empty text for a name with NUL, which a reader could take for a shorter name.
 std::string certified_text(const ASN1_STRING* name) {
@@ -128,14 +128,33 @@ bool has_revoked(const STACK_OF(X509) * chain, const STACK_OF(X509) * sent, cons
   return false;
 }
 
+// Verifies a client's certificate against TlsPolicy::linked_servers, and gives `chain` the verified chain. The
+// operators and applications of another datacenter have certificates only for clients, and are refused.
+bool verify_linked_server(X509_STORE_CTX* chain, const TlsCredentials& linked_servers) {
+  X509* const certificate = X509_STORE_CTX_get0_cert(chain);
+  if (!is_for_servers(certificate)) return false;
+  const std::shared_ptr<const TlsContext> trust = linked_servers.context();
+  const OpenSslPointer<X509_STORE_CTX, X509_STORE_CTX_free> linked(X509_STORE_CTX_new());
+  CHECK(X509_STORE_CTX_init(linked.get(), SSL_CTX_get_cert_store(trust->get()), certificate,
+                            X509_STORE_CTX_get0_untrusted(chain)) == 1);
+  CHECK(X509_VERIFY_PARAM_set1(X509_STORE_CTX_get0_param(linked.get()), X509_STORE_CTX_get0_param(chain)) == 1);
+  if (verify_chain(linked.get(), CertificateUsage::Client, trust->rules()) != X509_V_OK) return false;
+  X509_STORE_CTX_set0_verified_chain(chain, X509_STORE_CTX_get1_chain(linked.get()));
+  return true;
+}
+
 // Returns 1 if the certificate of the other end is accepted.
 int verify_by_policy(X509_STORE_CTX* chain, void*) {
-  const auto& role =
+  auto& role =
       ruled_role(static_cast<const SSL*>(X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx())));
   if (role.policy == nullptr) return X509_verify_cert(chain);
   CertificateUsage usage = role.is_client ? CertificateUsage::Server : CertificateUsage::Client;
   if (role.policy->ends == TlsPolicy::Ends::Group) usage = CertificateUsage::Any;
   int verdict = verify_chain(chain, usage, role.context.rules());
+  if (verdict != X509_V_OK && !role.is_client && role.policy->linked_servers != nullptr) {
+    role.has_linked_server = verify_linked_server(chain, *role.policy->linked_servers);
+    if (role.has_linked_server) verdict = X509_V_OK;
+  }
   if (verdict == X509_V_OK &&
       has_revoked(X509_STORE_CTX_get0_chain(chain), X509_STORE_CTX_get0_untrusted(chain), role.context.revocations())) {
     verdict = X509_V_ERR_CERT_REVOKED;
@@ -215,6 +234,10 @@ env::PeerInfo describe_peer(const SSL* ssl, env::PeerInfo below) {
   unsigned size = 0;
   SSL_get0_alpn_selected(ssl, &protocol, &size);
   if (size > 0) below.alpn.assign(reinterpret_cast<const char*>(protocol), size);
+  if (ruled_role(ssl).has_linked_server) {
+    below.identities = {std::string(kLinkedServer)};
+    return below;
+  }
   const X509* const certificate = SSL_get0_peer_certificate(ssl);
   if (certificate != nullptr && SSL_get_verify_result(ssl) == X509_V_OK) read_certified_names(certificate, below);
   return below;

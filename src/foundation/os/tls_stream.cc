@@ -135,6 +135,13 @@ void prepare_server(SSL_CTX* context, bool accepts_keys) {
   CHECK(SSL_CTX_set_session_id_context(context, kSuiteNumber.data(), kSuiteNumber.size()) == 1);
 }
 
+// Says why a connection had to begin with a preface.
+std::string reason_for_preface(const TlsStream::Role& role, const env::PeerInfo& peer) {
+  if (role.has_linked_server) return "its certificate is trusted only for links between datacenters";
+  if (peer.is_guest) return "it has no certificate, so it is no member";
+  return fmt::format("its certificate lacks the name {}, so it is no member", role.policy->server_name);
+}
+
 }  // namespace
 
 // OpenSSL's end of the connection. Received bytes are read in place; encrypted records are sent without joining them.
@@ -296,6 +303,7 @@ void TlsStream::advance_handshake() {
   peer_ = describe_peer(ssl_, std::move(peer_));
   if (role_.policy != nullptr && !role_.policy->names_users) peer_.common_name.clear();
   if (role_.has_own_protocol && SSL_version(ssl_) == TLS1_3_VERSION) peer_.alpn = role_.policy->own_protocol;
+  if (role_.has_linked_server) missing_preface_ = role_.policy->link_preface;
   const bool has_key = SSL_session_reused(ssl_) == 1;
   if (is_certified_server() && !has_key && !role_.policy->guest_preface.empty()) {
     const std::string& name = role_.policy->server_name;
@@ -417,9 +425,7 @@ bool TlsStream::deliver_plain(std::string_view bytes) {
     const std::string_view begin = bytes.substr(0, missing_preface_.size());
     if (!missing_preface_.starts_with(begin)) {
       in_ = {};
-      end(peer_.is_guest
-              ? "it has no certificate, so it is no member"
-              : fmt::format("its certificate lacks the name {}, so it is no member", role_.policy->server_name));
+      end(reason_for_preface(role_, peer_));
       return false;
     }
     missing_preface_.remove_prefix(begin.size());

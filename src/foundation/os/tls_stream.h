@@ -72,7 +72,8 @@ class TlsStream final : public env::Connection, private env::ConnectionHandler {
     std::string protocol = "h2";
     bool has_own_protocol = false;     // the other end has named TlsPolicy::own_protocol
     uint64_t input_left = UINT64_MAX;  // the connection ends if more encrypted bytes arrive
-    bool judges_as_go = false;  // a client accepts the servers that Go's client accepts, as a probe of Consul does
+    bool judges_as_go = false;       // a client accepts the servers that Go's client accepts, as a probe of Consul does
+    bool has_linked_server = false;  // only TlsPolicy::linked_servers trusts the certificate of the other end
     // Set together, by a CertificateNetwork:
     std::shared_ptr<const TlsPolicy> policy{};
     std::shared_ptr<const TlsCredentials> credentials{};

@@ -49,7 +49,7 @@ os::TlsPolicy policy_of_port(ClientPort port, const config::TlsConfig& all, cons
   if (port == ClientPort::ZooKeeper) return policy;
   if (port == ClientPort::Etcd) policy.protocols.emplace_back("h2");
   policy.protocols.emplace_back("http/1.1");
-  policy.answer_to_plain = "HTTP/1.0 400 Bad Request\r\n\r\nThis port needs TLS: use https://.\n";
+  policy.answer_to_plain = "HTTP/1.0 400 Bad Request\r\n\r\nThis port needs TLS: use https://, or a context.\n";
   return policy;
 }
 
@@ -140,6 +140,11 @@ class SecureNetworks::Port final : public env::Network {
     const bool is_common = tls == &owner_.config_.tls.clients;
     os::TlsPolicy policy = policy_of_port(port_, owner_.config_.tls, *tls, owner_.log_);
     policy.accepts_plain |= std::ranges::count(owner_.config_.tls.mixed_addresses, address) > 0;
+    if (port_ == ClientPort::Etcd && owner_.link_credentials_ != nullptr) {
+      policy.linked_servers = owner_.link_credentials_;
+      policy.link_preface = api::consul::kInternalPreface;
+      policy.client_certificates = std::max(policy.client_certificates, os::ClientCertificates::Optional);
+    }
     os::CertificateNetwork secure(plain, is_common ? owner_.common_credentials_ : owner_.port_credentials_.at(port_),
                                   policy);
     auto listener = TRY(secure.listen(address, std::move(targets)));
@@ -161,6 +166,7 @@ Result<std::unique_ptr<SecureNetworks>> SecureNetworks::open(const config::Confi
   auto networks = std::make_unique<SecureNetworks>(config, log);
   for (const os::SelfSigned& wanted : config.tls.self_signed) TRY(os::ensure_self_signed(wanted));
   TRY(networks->load_client_certificates());
+  TRY(networks->load_link_certificates());
   TRY(networks->open_members());
   networks->watcher_.emplace(std::move(networks->watched_), networks->log_);
   return networks;
@@ -201,6 +207,23 @@ Result<> SecureNetworks::load_client_certificates() {
     credentials = TRY(os::TlsCredentials::load(secure.tls.files, os::TlsUse::Server));
     watched_.push_back({std::string(name_of_port(secure.port)), credentials});
   }
+  return {};
+}
+
+// A link presents the certificate of the client ports, but trusts only the authorities of --link-ca-file.
+Result<> SecureNetworks::load_link_certificates() {
+  if (config_.federation.link_ca_file.empty()) return {};
+  os::CertificateFiles files = config_.tls.clients.files;
+  files.authorities = config_.federation.link_ca_file;
+  files.authorities_text.clear();
+  link_credentials_ = TRY(os::TlsCredentials::load(std::move(files), os::TlsUse::Server));
+  watched_.push_back({"links", link_credentials_});
+  os::TlsPolicy policy{
+      .trust_advice =
+          "add the authority of this datacenter (`witan cluster trust`) to the --link-ca-file of the other one",
+      .log = log_};
+  secure_datacenters_ =
+      keep(std::make_unique<os::CertificateNetwork>(*plain_members_, link_credentials_, std::move(policy)));
   return {};
 }
 

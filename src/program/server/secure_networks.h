@@ -42,6 +42,7 @@ class SecureNetworks {
   class Port;
 
   Result<> load_client_certificates();
+  Result<> load_link_certificates();
   Result<> open_members();
   Result<env::Network*> secure_peers(std::vector<os::ClusterKey> keys, env::Network& old_way);
   env::Network* keep(std::unique_ptr<env::Network> network);
@@ -56,6 +57,7 @@ class SecureNetworks {
   env::Network* secure_datacenters_ = nullptr;
   std::map<config::ClientPort, env::Network*> ports_;
   std::shared_ptr<os::TlsCredentials> common_credentials_;  // of TlsConfig::clients
+  std::shared_ptr<os::TlsCredentials> link_credentials_;    // null without --link-ca-file
   // For TlsConfig::addresses. The addresses of one API have the same files.
   std::map<config::ClientPort, std::shared_ptr<os::TlsCredentials>> port_credentials_;
   std::vector<CertificateWatcher::Watched> watched_;  // until the watcher exists

@@ -49,10 +49,15 @@ const Setting kFederationSettings[] = {
     {"federate", "NAME=ENDPOINTS",
      "etcd endpoints of another datacenter, with https:// beyond loopback; may be repeated (default: none)",
      set_federate},
+    {"link-ca-file", "FILE",
+     "authorities of the other datacenters, from witan cluster trust; trusted only for links (default: "
+     "--trusted-ca-file)",
+     [](Config& c, std::string_view t) { return set_filled_text(c.federation.link_ca_file, t); }},
     {"primary-datacenter", "NAME",
      "datacenter whose tokens, policies, intentions and roots replace those of this one (default: this one)",
      [](Config& c, std::string_view t) { return set_datacenter_name(c.consul.options.primary_datacenter, t); }},
-    {"replication-token", "SECRET", "token with the right acl:write in the primary datacenter (default: none)",
+    {"replication-token", "SECRET",
+     "token with the right acl:write in the primary datacenter, as from witan grant --admin (default: none)",
      [](Config& c, std::string_view t) { return set_filled_text(c.consul.options.acl.replication_token, t); }},
     {"ca-key-file", "FILE",
      "key that encrypts the key of the mesh's authority, made by witan key; the same on all members (default: none)",
@@ -61,19 +66,27 @@ const Setting kFederationSettings[] = {
 
 Result<> check_endpoints(Config& config) {
   const os::CertificateFiles& files = config.tls.clients.files;
+  const bool has_link_ca = !config.federation.link_ca_file.empty();
+  if (has_link_ca && files.certificate.empty())
+    return fail(Code::Invalid, "--link-ca-file needs TLS for clients: use --cluster, or --cert-file and --key-file");
   // One list may serve all datacenters.
   std::erase_if(config.federation.endpoints,
                 [&](const auto& one) { return one.datacenter == config.consul.options.datacenter; });
   for (const FederationConfig::Endpoint& one : config.federation.endpoints) {
-    if (one.uses_tls && (files.certificate.empty() || files.authorities.empty())) {
+    if (one.uses_tls && !has_link_ca && (files.certificate.empty() || files.authorities.empty())) {
       return fail(Code::Invalid,
-                  "--federate with https:// needs --cert-file, --key-file and --trusted-ca-file, with which "
-                  "both datacenters authenticate each other");
+                  "--federate with https:// needs --link-ca-file, with which both datacenters authenticate each other; "
+                  "without --cluster, it also needs --cert-file and --key-file");
     }
     if (one.uses_tls || one.address.is_loopback() || config.insecure_peers) continue;
     return fail(Code::Invalid, fmt::format("--federate {}={} would send tokens to another machine without TLS: use "
                                            "https://, or --insecure-peers if the network is trusted",
                                            one.datacenter, one.address.text()));
+  }
+  if (config.cluster.file && !has_link_ca && !files.authorities.empty() && !config.federation.endpoints.empty()) {
+    config.warnings.emplace_back(
+        "--trusted-ca-file demands a certificate from every client, and lets its authorities name any user: put the "
+        "authorities of other datacenters into --link-ca-file instead");
   }
   if (config.federation.endpoints.empty() || config.consul.listen || config.consul.dns_listen) return {};
   return fail(Code::Invalid, "--federate needs the registry, which runs only with --consul-listen or --dns-listen");

@@ -22,6 +22,7 @@ struct FederationConfig {
   };
 
   std::vector<Endpoint> endpoints;
+  std::string link_ca_file;  // empty: links use the authorities of the clients
   // These four are set only by `consul agent`.
   std::vector<env::Address> wan_seeds;     // retry_join_wan
   std::optional<env::Address> wan_listen;  // none: off
