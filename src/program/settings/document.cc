@@ -19,11 +19,17 @@ constexpr size_t kMaxSuspects = 16;  // each costs one more run of a reader
 // The readers of the mesh take only a list for these blocks.
 bool is_mesh_list(const Value& value) { return value.has_name("upstreams") || value.has_name("sources"); }
 
+// A service has one block `ports` for each port. The agent's own block of that name has no field `port`.
+bool is_port_of_service(const Value& value) {
+  const auto is_port = [](const Value& field) { return field.has_name("port"); };
+  return value.has_name("ports") && (value.kind == Value::Kind::List || std::ranges::any_of(value.children, is_port));
+}
+
 // True if each repetition of the block defines another item, such as a second service.
 bool is_definition_block(const Value& value) {
   const std::string key = plain_key(value.name);
   return is_mesh_list(value) || key == "service" || key == "services" || key == "check" || key == "checks" ||
-         key == "watches" || key == "bootstrap";
+         key == "watches" || key == "bootstrap" || is_port_of_service(value);
 }
 
 void make_list(Value& value) {

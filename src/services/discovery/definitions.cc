@@ -23,6 +23,20 @@ registry::Source read_source(Json in) {
   return {.modified = static_cast<int64_t>(in["ModifyIndex"].number<uint64_t>())};
 }
 
+// Consul 1.22 has a list of named Ports in the place of Port. The registry stores one port: the default of that list,
+// or else its first port.
+uint16_t read_service_port(Json in) {
+  uint16_t port = in["Port"].number<uint16_t>();
+  if (port != 0 || !in["Ports"]) return port;
+  // A document of its own accepts unknown fields. A single block of HCL is an object.
+  const wire::JsonDocument document(in["Ports"].encoded());
+  const Json ports = document.root();
+  for (const Json one : ports.is_list() ? ports.items() : std::vector{ports}) {
+    if (port == 0 || one["Default"].flag()) port = one["Port"].number<uint16_t>();
+  }
+  return port;
+}
+
 // Reads the fields that say how a check runs.
 void read_definition(Json in, CheckDefinition& out) {
   registry::Probe& probe = out.check.probe;
@@ -176,7 +190,7 @@ ServiceDefinition read_service(Json in, std::string_view name) {
   registry::Service service{.name = in[name].text(),
                             .id = in["ID"].text(),
                             .address = in["Address"].text(),
-                            .port = in["Port"].number<uint16_t>(),
+                            .port = read_service_port(in),
                             .weight = weights["Passing"].number<uint16_t>(weights ? 0 : 1),
                             .warning_weight = weights["Warning"].number<uint16_t>(weights ? 0 : 1),
                             .enable_tag_override = in["EnableTagOverride"].flag(),
