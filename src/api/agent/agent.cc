@@ -57,6 +57,7 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
   Result<> start(api::consul::Server::Parts parts) {
     Rng ids = rng_.fork("node id");
     TRY(saved_.load(store_, options_.registry, ids));
+    if (options_.learns_datacenter && !saved_.datacenter().empty()) options_.registry.datacenter = saved_.datacenter();
     TRY(access_.load());
     if (options_.registry.acl.token_persistence) {
       TRY(tokens_.load());
@@ -75,6 +76,7 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
         loop_, Publisher::Parts{live, link_, access_}, [this] { return server_->is_configured(); }, log_);
     presence_.emplace(Presence::Parts{loop_, live, link_, *publisher_, saved_, access_, signer_}, options_.peer_ports,
                       log_);
+    if (options_.learns_datacenter) presence_->learn_datacenter(std::bind_front(&ClientAgent::set_datacenter, this));
     if (options_.certificate_path.empty()) return {};
     OwnCertificate::Options own{options_.certificate_path, options_.registry.name, options_.certificate_hosts,
                                 [this] { return access_.agent_token(); }};
@@ -149,6 +151,16 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
       presence_->report_soon();
       saved_.flush(std::move(done));
     });
+  }
+
+  // The name is saved, so that DNS knows its own datacenter after a restart during an outage.
+  void set_datacenter(const std::string& name) {
+    if (name == options_.registry.datacenter) return;
+    log_.info("the members are in the datacenter {}", name);
+    options_.registry.datacenter = name;
+    server_->set_datacenter(name);
+    lookups_.forget_records();
+    saved_.set_datacenter(name);
   }
 
   void save(Function<void(Result<>)> done) {

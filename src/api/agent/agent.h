@@ -29,6 +29,7 @@ struct AgentOptions {
   std::vector<std::string> certificate_hosts{};
   std::vector<std::string> guarded_services{};  // see GuardedLists
   registry::GuardRule guard{};
+  bool learns_datacenter = false;  // the datacenter of the members replaces that of `registry`
 };
 
 // All references must outlive the agent. The worker must have no task left when the disk ends.

@@ -38,6 +38,8 @@ class Lookups final : public dns::Answerer {
   Lookups(env::Loop& loop, const Parts& parts, const discovery::Options& options, Rng rng);
 
   std::string answer(std::string_view message, dns::DnsTransport transport, Function<Deferred()> defer) override;
+  // Must be called after a change of the datacenter in the options, because records contain that name.
+  void forget_records() { resolver_.clear(); }
 
  private:
   // A part is named by the parameter that fetches it: "service=web".

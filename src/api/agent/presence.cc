@@ -49,6 +49,7 @@ void Presence::report() {
   const bool published = parts_.publisher.statuses_are_published();
   wire::JsonWriter out;
   out.open('{').field("id", options.definitions.node_id).field("datacenter", options.datacenter);
+  if (on_datacenter_) out.field("any_datacenter", true);
   out.optional("meta", node->meta).field("since", parts_.publisher.knows_cluster() ? version_ : "");
   out.field("published", published).field("routine", in_good_standing_ && published);
   if (parts_.access.on_trial()) out.field("tokens", parts_.access.registrars());
@@ -75,7 +76,10 @@ void Presence::on_reported(const Result<wire::Http1Answer>& answer, uint64_t act
     return report_in(answer && answer->status == 403 ? kReportInterval : milliseconds(500));
   }
   take_digests(answer->body, activity);
-  parts_.signer.set_issuer(wire::JsonDocument(answer->body).root()["issuer"].text());
+  const wire::JsonDocument document(answer->body);
+  parts_.signer.set_issuer(document.root()["issuer"].text());
+  if (const std::string name = document.root()["datacenter"].text(); on_datacenter_ && !name.empty())
+    on_datacenter_(name);
   if (asked_generation_ != parts_.link.generation() || reported_at_ >= ask_at_) ask_for_endpoints();
   // A failed node passes again only after a report that follows its statuses.
   report_in(in_good_standing_ && parts_.publisher.knows_cluster() ? kReportInterval : milliseconds(250));

@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "api/agent/access.h"
@@ -31,6 +32,8 @@ class Presence {
   // With `peer_ports`, the agent reaches the members at their peer ports.
   Presence(Parts parts, bool peer_ports, Logger log);
 
+  // Lets the members of any datacenter accept the agent. `learned` gets their datacenter after each report.
+  void learn_datacenter(Function<void(const std::string&)> learned) { on_datacenter_ = std::move(learned); }
   // Reports before the usual time: at once without a leader, and otherwise a second after the last report.
   void report_soon();
   // Ends the reports, and deletes the node in the cluster. Error: Unavailable, after three seconds.
@@ -52,6 +55,7 @@ class Presence {
   const Parts parts_;
   const bool peer_ports_;
   const Logger log_;
+  Function<void(const std::string&)> on_datacenter_;  // null: the datacenter is configured
   enum class Phase : uint8_t {
     Pausing,    // until the next report
     Searching,  // the same, after a report that found no leader

@@ -12,6 +12,7 @@ namespace {
 
 constexpr std::string_view kIdRecord = "id";
 constexpr std::string_view kEndpointRecord = "endpoint";
+constexpr std::string_view kDatacenterRecord = "datacenter";
 constexpr Duration kStampInterval = seconds(5);
 // The cluster has marked the node as failed after this time, and the machine may have been started again.
 constexpr Duration kLongDowntime = seconds(15);
@@ -60,6 +61,8 @@ Result<> SavedState::load(LocalStore& store, const discovery::Options& options, 
   for (const auto& [key, value] : *records) {
     if (key == kIdRecord) {
       node_id_ = value.view();
+    } else if (key == kDatacenterRecord) {
+      datacenter_ = value.view();
     } else if (key == kEndpointRecord) {
       if (auto address = env::parse_address(value)) endpoints_.push_back(std::move(*address));
     } else if (auto service = registry::decode_service({key}, value)) {
@@ -118,6 +121,11 @@ void SavedState::set_endpoints(std::vector<env::Address> endpoints) {
   if (live_->view().ready()) file_.changed();
 }
 
+void SavedState::set_datacenter(std::string name) {
+  datacenter_ = std::move(name);
+  if (live_->view().ready()) file_.changed();
+}
+
 void SavedState::on_key(std::string_view key) {
   if (is_saved_key(key)) file_.changed();
 }
@@ -125,6 +133,7 @@ void SavedState::on_key(std::string_view key) {
 Records SavedState::contents() const {
   Records records = {{std::string(kIdRecord), Blob(node_id_)}};
   for (const env::Address& address : endpoints_) records.emplace_back(kEndpointRecord, Blob(address.text()));
+  if (!datacenter_.empty()) records.emplace_back(kDatacenterRecord, Blob(datacenter_));
   CHECK(live_->view().ready(), "the state is saved before it is loaded");
   for (const auto& [key, version] : live_->view().keys_in(discovery::prefix_range(registry::kRoot))) {
     if (is_saved_key(key)) records.emplace_back(key.view(), version->value);

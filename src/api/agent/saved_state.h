@@ -27,6 +27,9 @@ class SavedState final : private discovery::ViewObserver {
   const std::string& node_id() const { return node_id_; }
   const std::vector<env::Address>& endpoints() const { return endpoints_; }
   void set_endpoints(std::vector<env::Address> endpoints);
+  // The datacenter that the agent has learned; empty: none.
+  const std::string& datacenter() const { return datacenter_; }
+  void set_datacenter(std::string name);
   // See RecordFile::flush().
   void flush(Function<void(Result<>)> done) { file_.flush(std::move(done)); }
 
@@ -42,6 +45,7 @@ class SavedState final : private discovery::ViewObserver {
   std::shared_ptr<env::File> stamp_file_;  // has the last time at which an agent ran; shared with the worker
   discovery::LiveView* live_ = nullptr;
   std::string node_id_;
+  std::string datacenter_;
   std::vector<env::Address> endpoints_;
   env::Timer stamp_timer_;
   Guard guard_;

@@ -333,7 +333,7 @@ class Server::Impl final : public HttpHandler {
     });
   }
 
-  const Options options_;
+  Options options_;  // only Server::set_datacenter() changes them
   const std::string common_headers_ =
       wire::header_lines({options_.response_headers.begin(), options_.response_headers.end()});
   Parts parts_;
@@ -427,6 +427,7 @@ void Server::reconfigure(const discovery::Definitions& definitions, Function<voi
 
 bool Server::is_configured() const { return impl_->configured_.settled(); }
 void Server::review_access() { impl_->queries_.review_access(); }
+void Server::set_datacenter(std::string name) { impl_->options_.datacenter = std::move(name); }
 Context& Server::context() { return impl_->context_; }
 
 }  // namespace witan::api::consul

@@ -61,6 +61,8 @@ class Server final : public FrontEnd {
   bool is_configured() const;
   // Judges the blocked queries again. A client agent calls this when rights may have changed.
   void review_access();
+  // Only for a client agent, which may learn its datacenter from the members.
+  void set_datacenter(std::string name);
   Context& context();
   LiveView& live_view() { return context().live; }
 

@@ -60,6 +60,7 @@ class AgentProcess {
     options.registry.seed = os::random_seed();
     options.guarded_services = own.guarded_services;
     options.guard = own.guard;
+    options.learns_datacenter = own.learns_datacenter;
     options.is_guest = config_.tls.peers.is_guest();
     if (own.auto_encrypt) {
       options.certificate_path = config_.tls.self_signed.front().certificate;

@@ -74,7 +74,8 @@ std::vector<Setting> make_agent_settings() {
        set_agent_config_dir},
       {"node-meta", "KEY=VALUE,...", "metadata of the node; may be repeated (default: none)", set_agent_node_meta},
       with_help("consul-listen", "address for clients of Consul's HTTP API (default 127.0.0.1:8500)"),
-      with_help("consul-datacenter", "name of the datacenter, as on the members (default dc1)"),
+      with_help("consul-datacenter",
+                "name of the datacenter, as on the members (default: theirs with --context, or else dc1)"),
       *find_setting("consul-definitions"),
       *find_setting("consul-default-token"),
       *find_setting("token-persistence"),
@@ -120,6 +121,7 @@ Config default_agent_config(const ConfigSources& sources) {
   config.client_agent = ClientAgentConfig{.address = addresses.size() == 1 ? addresses[0] : ""};
   config.name = sources.host_name;
   config.data_dir = "witan-agent-data";
+  config.consul.options.datacenter.clear();  // until complete_agent_config()
   return config;
 }
 
@@ -127,6 +129,11 @@ Result<> complete_agent_config(Config& config, const ConfigSources& sources) {
   ClientAgentConfig& agent = *config.client_agent;
   if (!agent.context.empty() && !agent.endpoints.empty())
     config.warnings.emplace_back("the context has no effect, because a setting names the endpoints");
+  if (std::string& datacenter = config.consul.options.datacenter; datacenter.empty()) {
+    // The name keeps an agent out of a wrong cluster. The credentials of a context do that, too.
+    agent.learns_datacenter = !agent.context.empty() && agent.endpoints.empty();
+    datacenter = discovery::Options().datacenter;
+  }
   if (!agent.context.empty() && agent.endpoints.empty()) TRY(apply_agent_context(config, sources));
   if (!agent.address.empty()) return {};
   const Result<std::string> chosen = choose_own_address(agent.endpoints, sources);

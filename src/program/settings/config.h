@@ -127,6 +127,7 @@ struct ClientAgentConfig {
   std::string context{};      // of --context
   std::vector<std::string> guarded_services{};
   registry::GuardRule guard{};
+  bool learns_datacenter = false;  // see agent::AgentOptions
 };
 
 // How a server of `consul agent` finds its cluster.

@@ -32,8 +32,9 @@ constexpr Duration kLongestElection = seconds(1);
 struct AgentReport {
   registry::Node node;
   std::string datacenter;
-  std::string since;       // the version of the view at which the agent knew the digests of its records
-  bool published = false;  // the statuses in the catalog are those of the agent
+  bool any_datacenter = false;  // the agent takes the datacenter of the answer
+  std::string since;            // the version of the view at which the agent knew the digests of its records
+  bool published = false;       // the statuses in the catalog are those of the agent
   bool routine = false;
   Author author;
 };
@@ -48,6 +49,7 @@ Result<AgentReport> parse_report(const Request& request) {
                               .meta = in["meta"].text_map(),
                               .origin = std::string(kOriginAgent)},
                      .datacenter = in["datacenter"].text(),
+                     .any_datacenter = in["any_datacenter"].flag(),
                      .since = in["since"].text(),
                      .published = in["published"].flag(),
                      .routine = in["routine"].flag(),
@@ -61,7 +63,7 @@ Result<AgentReport> parse_report(const Request& request) {
 Result<> admit_agent(Draft& draft, const AgentReport& report) {
   const View& view = draft.view();
   const std::string& name = report.node.name;
-  if (report.datacenter != view.options().datacenter) {
+  if (!report.any_datacenter && report.datacenter != view.options().datacenter) {
     return fail(Code::Exists,
                 fmt::format("the cluster is the datacenter {}, and this agent is in {}; give both the same "
                             "datacenter",
@@ -117,6 +119,7 @@ std::string report_answer(const View& view, const AgentReport& report, Context& 
   wire::JsonWriter out;
   out.open('{').field("version", version_of(view)).optional("issuer", context.authority->issuer());
   if (mode != AccessMode::Off) out.field("access", mode == AccessMode::Allow ? "allow" : "deny");
+  if (report.any_datacenter) out.field("datacenter", view.options().datacenter);
   out.optional("trial", context.gate.on_trial());
   if (changed_since(view, store::KeyRange::single(topic_of(registry::Subject::Node, node)), report.since)) {
     out.key("digests").open('{');
