@@ -279,7 +279,7 @@ void demand_for(Demand& demand, std::string_view verb, const registry::Node& nod
 void demand_for(Demand& demand, std::string_view verb, const ServiceDefinition& definition) {
   const registry::Service& service = definition.service;
   if (verb != "get") return demand.write_service(service.node, service);
-  demand.add(auth::Resource::Node, auth::Verb::Read, service.node);
+  demand.use_node(auth::Resource::Node, auth::Verb::Read, service.node);
   if (const registry::ServicePtr stored = demand.view.catalog().service(service.node, service.id)) {
     demand.add(auth::Resource::Service, auth::Verb::Read, stored->name);
   }
@@ -292,7 +292,7 @@ void demand_for(Demand& demand, std::string_view verb, const CheckDefinition& de
   const registry::Check shown = sets ? check : find_check(draft, check.node, check.id).value_or(check);
   const auto service = find_service(draft, check.node, shown.service_id);
   if (verb != "get") return demand.write_check(check.node, shown, service ? &*service : nullptr);
-  demand.add(auth::Resource::Node, auth::Verb::Read, check.node);
+  demand.use_node(auth::Resource::Node, auth::Verb::Read, check.node);
   if (service) demand.add(auth::Resource::Service, auth::Verb::Read, service->name);
 }
 

@@ -8,6 +8,7 @@
 #include "api/consul/link/protocol.h"
 #include "api/consul/member_client.h"
 #include "foundation/http/browser_guard.h"
+#include "foundation/wire/granted_token.h"
 #include "foundation/wire/url.h"
 
 namespace witan::api::consul {
@@ -91,6 +92,18 @@ Clearance Gate::dns_clearance() {
   if (!enforces()) return {};
   Result<Clearance> clearance = identify({.token = settings().dns_token});
   return clearance ? std::move(*clearance) : Clearance::none();
+}
+
+std::string_view Gate::dns_obstacle() {
+  if (!enforces() || awaits_enabling()) return {};
+  const Credentials credentials{.token = settings().dns_token};
+  const Result<Clearance> clearance = identify(credentials);
+  if (!clearance) return "its token is unknown, expired or revoked";
+  const auto reads_some = [&](auth::Resource resource) {
+    return clearance->rights->allows_some(resource, auth::Verb::Read, {});
+  };
+  if (!clearance->limited() || (reads_some(auth::Resource::Service) && reads_some(auth::Resource::Node))) return {};
+  return token_of(credentials).empty() ? "it has no token" : "its token lacks service:read or node:read";
 }
 
 // ---- Guards
@@ -182,9 +195,17 @@ void Gate::sync_and_authorize(Admission admission, bool needs_leader) {
   }));
 }
 
+void Gate::name_grant(Error& denial, std::string_view subject) {
+  if (remote_ != nullptr) return;
+  const auth::Token* const token = access_.judge().tables().token(auth::accessor_of(subject));
+  if (token != nullptr && token->description.starts_with(wire::kGrantDescription))
+    denial.message += fmt::format(". The token is from `{}`.", token->description);
+}
+
 // An agent's own (internal) requests have no rate limit, so that a busy token cannot make the agent's node fail.
 void Gate::finish_admission(Admission admission, Result<> verdict) {
   const Clearance& clearance = admission.request.clearance;
+  if (!verdict && discovery::is_denial(verdict.error())) name_grant(verdict.error(), clearance.subject);
   if (verdict && clearance.limited() && !admission.route.internal && !access_.admit(clearance.subject)) {
     verdict = fail(Code::Exhausted, "rate limit exceeded for this token; try again later");
   }

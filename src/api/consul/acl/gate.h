@@ -43,6 +43,8 @@ class Gate {
   std::string exported_token(const Credentials& credentials);
   // The rights of DNS on a member.
   Clearance dns_clearance();
+  // Says why these rights hide every service from DNS; empty if they do not.
+  std::string_view dns_obstacle();
 
   // Authorizes a new request, applies the rate limit, and sets the request's clearance and author. `done` may run
   // within this call.
@@ -86,6 +88,8 @@ class Gate {
   Result<> authorize(const Route& route, Request& request);
   // Catches up with the leader first. After a failed sync, uses the old tables unless `needs_leader`.
   void sync_and_authorize(Admission admission, bool needs_leader);
+  // Appends the name of the grant to the denial of a token of `witan grant`. Other denials keep Consul's exact text.
+  void name_grant(Error& denial, std::string_view subject);
   // Applies the rate limit, and calls `done`.
   void finish_admission(Admission admission, Result<> verdict);
 

@@ -35,12 +35,17 @@ void Demand::add(Resource resource, Verb verb, std::string_view name) {
   needs.push_back({resource, verb, std::string(name), false, resource == Resource::Entry ? view.kv_root() : "", ""});
 }
 
+void Demand::use_node(Resource resource, Verb verb, std::string_view node) {
+  add(resource, verb, node);
+  if (const registry::NodePtr stored = view.catalog().node(node)) add(resource, verb, stored->name);
+}
+
 void Demand::write_service(std::string_view node, const registry::Service& service) {
   const registry::ServicePtr before = view.catalog().service(node, service.id);
   if (before) add(Resource::Service, Verb::Write, before->name);
   if (!before || !service.name.empty()) add(Resource::Service, Verb::Write, service.name);
   // A check without its instance belongs to the node. A new instance would take over the check.
-  if (!before && has_bound_session(view, node, service.id)) add(Resource::Node, Verb::Write, node);
+  if (!before && has_bound_session(view, node, service.id)) use_node(Resource::Node, Verb::Write, node);
   if (service.proxy) add(Resource::Service, Verb::Write, service.proxy->destination);
 }
 
@@ -56,11 +61,11 @@ void Demand::write_check(std::string_view node, const registry::Check& check, co
       return write_service(node, *new_service);
     }
     const registry::ServicePtr service = id.empty() ? nullptr : view.catalog().service(node, id);
-    service ? add(Resource::Service, Verb::Write, service->name) : add(Resource::Node, Verb::Write, node);
+    service ? add(Resource::Service, Verb::Write, service->name) : use_node(Resource::Node, Verb::Write, node);
   };
   if (const registry::CheckPtr before = view.catalog().check(node, check.id)) write_owner(before->service_id);
   write_owner(check.service_id);
-  if (is_id_of_node(check.id)) add(Resource::Node, Verb::Write, node);
+  if (is_id_of_node(check.id)) use_node(Resource::Node, Verb::Write, node);
   if (registry::segment(check.id).starts_with(kServiceMaintenance))
     write_owner(check.id.substr(kServiceMaintenance.size()));
 }
@@ -85,7 +90,7 @@ void event_write(Demand& demand) { demand.add(Resource::Event, Verb::Write, dema
 void service_read(Demand& demand) { demand.add(Resource::Service, Verb::Read, demand.request.argument); }
 void service_write(Demand& demand) { demand.add(Resource::Service, Verb::Write, demand.request.argument); }
 void leaf_write(Demand& demand) { demand.add(Resource::Service, Verb::Write, demand.request.target.get("service")); }
-void agent_node_write(Demand& demand) { demand.add(Resource::Node, Verb::Write, demand.request.caller.agent); }
+void agent_node_write(Demand& demand) { demand.use_node(Resource::Node, Verb::Write, demand.request.caller.agent); }
 
 // ---- KV entries and sessions
 
@@ -114,7 +119,7 @@ void key_delete(Demand& demand) {
 
 void new_session_write(Demand& demand) {
   if (const Result<std::string> node = node_of_new_session(demand.request, demand.view)) {
-    demand.add(Resource::Session, Verb::Write, *node);
+    demand.use_node(Resource::Session, Verb::Write, *node);
   }
 }
 
@@ -135,10 +140,7 @@ void catalog_write(Demand& demand) {
   if (in["Check"]) checks.push_back(in["Check"]);
   if (checks.size() > kMaxRegisteredChecks) return;
   const bool keeps_node = before && (in["SkipNodeUpdate"].flag() || encode(*before) == encode(node));
-  if (!keeps_node || (!in["Service"] && checks.empty())) {
-    demand.add(Resource::Node, Verb::Write, node.name);
-    if (before) demand.add(Resource::Node, Verb::Write, before->name);
-  }
+  if (!keeps_node || (!in["Service"] && checks.empty())) demand.use_node(Resource::Node, Verb::Write, node.name);
   const registry::Service service = read_service(in["Service"], "Service").service;
   if (in["Service"]) demand.write_service(node.name, service);
   for (const wire::Json check : checks) {

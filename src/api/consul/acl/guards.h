@@ -18,6 +18,9 @@ using Needs = std::vector<auth::Need>;
 // without a need is never committed.
 struct Demand {
   void add(auth::Resource resource, auth::Verb verb, std::string_view name = {});
+  // A right by the name of a node. The catalog ignores the case of that name, but rules do not. So the stored spelling
+  // counts, too, or "DB1" would get around a rule for "db1".
+  void use_node(auth::Resource resource, auth::Verb verb, std::string_view node);
   // The rights to create, replace or delete a record. A record that has the same id counts, too.
   void write_service(std::string_view node, const registry::Service& service);
   void write_check(std::string_view node, const registry::Check& check, const registry::Service* new_service = nullptr);

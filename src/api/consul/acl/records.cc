@@ -133,9 +133,7 @@ bool excludes_this_cluster(const AclCall& call, const wire::Texts& datacenters) 
 Result<auth::Links> read_links(const AclCall& call, const wire::Json& in) {
   auth::Links links;
   for (const wire::Json one : in["TemplatedPolicies"].items()) {
-    auth::TemplateLink link = TRY(link_template(call, one["TemplateName"].text(),
-                                                one["TemplateVariables"]["Name"].text(), one["Datacenters"].texts()));
-    keep_spelling(link, spelling_in(one["TemplateVariables"]));
+    auth::TemplateLink link = TRY(read_template_link(call, one));
     if (std::ranges::count(links.templates, link) == 0) links.templates.push_back(std::move(link));
   }
   for (const wire::Json link : in["Policies"].items()) {

@@ -8,6 +8,7 @@
 #include "api/consul/acl/records.h"
 #include "api/consul/acl/rules.h"
 #include "foundation/base/json.h"
+#include "foundation/wire/granted_token.h"
 
 namespace witan::api::consul {
 
@@ -74,6 +75,20 @@ Result<auth::TemplateLink> link_template(const AclCall& call, std::string_view n
     link.subject = {.datacenters = datacenters, .elsewhere = excludes_this_cluster(call, datacenters)};
   }
   link.rules = TRY(parse_rules(chosen.filled(link.subject.name)));
+  return link;
+}
+
+Result<auth::TemplateLink> read_template_link(const AclCall& call, const wire::Json& in) {
+  auth::TemplateLink link{.name = in["TemplateName"].text()};
+  const std::string variable = in["TemplateVariables"]["Name"].text();
+  const wire::Texts datacenters = in["Datacenters"].texts();
+  if (link.name == wire::kOwnRulesTemplate) {
+    link.subject = {variable, datacenters, excludes_this_cluster(call, datacenters)};
+    link.rules = TRY(parse_rules(variable));
+  } else {
+    link = TRY(link_template(call, link.name, variable, datacenters));
+  }
+  keep_spelling(link, spelling_in(in["TemplateVariables"]));
   return link;
 }
 

@@ -76,7 +76,8 @@ Result<Reply> list_intentions(const Request& request, const View& view) {
 Result<Reply> get_intention(const Request& request, const View& view) {
   const Intention intention = TRY(addressed_intention(request, view));
   if (is_visible(request.clearance, intention)) return json_reply(intention_json(intention));
-  return fail(Code::Refused, fmt::format("{}: the token lacks permission 'intention:read'", discovery::kDenied));
+  return fail(Code::Refused, fmt::format("{}: {} lacks permission 'intention:read'", discovery::kDenied,
+                                         auth::describe_subject(request.clearance.subject)));
 }
 
 Result<Reply> match_intentions(const Request& request, const View& view) {

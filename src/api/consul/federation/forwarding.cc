@@ -73,6 +73,28 @@ class Forwarding final : public Wait {
   env::Timer withdrawal_;
 };
 
+// True if the caller has credentials that are valid only in this datacenter.
+bool loses_identity(const Request& request, Context& context) {
+  const Credentials& caller = request.credentials;
+  const bool has_identity = !context.gate.token_of(caller).empty() || !caller.subject.value_or("").empty();
+  return has_identity && context.gate.exported_token(caller).empty();
+}
+
+// The other datacenter names the anonymous token in its denial, which would puzzle a caller with credentials. A
+// compressed body stays as it is.
+Respond explaining_denials(Respond respond, std::string datacenter) {
+  return [respond = std::move(respond), datacenter = std::move(datacenter)](Result<Reply> reply) mutable {
+    if (reply && reply->status == 403 && reply->head.starts_with(discovery::kDenied) &&
+        reply->head.contains("anonymous token")) {
+      reply->head += fmt::format(
+          " The request went to the datacenter {0}, where users and local tokens of this one are anonymous: use a "
+          "context of {0}, or a global token.",
+          datacenter);
+    }
+    respond(std::move(reply));
+  };
+}
+
 }  // namespace
 
 std::string named_datacenter(const Routed& routed, const Options& options) {
@@ -121,6 +143,7 @@ WaitPtr forward_request(Context& context, const wire::Http1Request& http, const 
   forwarded.blocks = reads && options && options->index > store::Revision(0);
   if (forwarded.blocks) forwarded.wait = options->wait;
   if (routed.route->path == "/v1/snapshot") forwarded.wait = kLongestRemoteSnapshot;
+  if (loses_identity(request, context)) respond = explaining_denials(std::move(respond), datacenter);
   return send_to_datacenter(context, std::move(forwarded), std::move(respond));
 }
 

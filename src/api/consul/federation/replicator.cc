@@ -26,6 +26,10 @@ constexpr Duration kReplicaRetry = milliseconds(500);
 constexpr env::Metric kReplicaAgeMetric{"witan_datacenter_replication_age_seconds", env::MetricKind::Gauge,
                                         "On the leader of a secondary datacenter: time since its copy was current."};
 
+constexpr env::Metric kReplicaFailingMetric{
+    "witan_datacenter_replication_failing", env::MetricKind::Gauge,
+    "On the leader of a secondary datacenter: 1 if its last attempt to copy has failed."};
+
 // True if a member that is up to date has refused the token, and not the link.
 bool refuses_token(const Result<Reply>& reply) {
   if (!reply || reply->status != 403 || reply->headers.contains(wire::kUnconfirmedHeader)) return false;
@@ -190,7 +194,9 @@ void Replicator::revoke_copy(const Error& refusal) {
 
 Result<> Replicator::take(Result<Reply> reply) {
   if (reply && reply->status == 403) {
-    return fail(Code::Refused, reply->head + "; the members need a replication token with the right acl:write");
+    return fail(Code::Refused, reply->head +
+                                   "; the members need a replication token with the right acl:write, as `witan grant "
+                                   "NAME --admin` makes in the primary datacenter");
   }
   const wire::JsonDocument document(TRY(body_of(std::move(reply))));
   const wire::Json in = document.root();
@@ -259,6 +265,7 @@ void Replicator::finish(const Result<>& round) {
 
 void Replicator::measure(env::MetricPage& page) const {
   if (!context_.live.is_leader()) return;
+  page.add(kReplicaFailingMetric, status_.is_failing ? 1 : 0);
   page.add(kReplicaAgeMetric, std::chrono::duration<double>(context_.loop.now() - current_at_).count());
 }
 

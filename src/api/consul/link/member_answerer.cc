@@ -9,7 +9,8 @@
 namespace witan::api::consul {
 namespace {
 
-constexpr size_t kMaxWaitsOfQuery = 4;  // a chain of aliases needs a part for each step
+constexpr size_t kMaxWaitsOfQuery = 4;                 // a chain of aliases needs a part for each step
+constexpr Duration kExplanationInterval = seconds(1);  // spares most queries a second look at the token
 
 }  // namespace
 
@@ -36,6 +37,7 @@ std::string MemberAnswerer::resolve(std::string_view message, dns::DnsTransport 
   resolver_.set_reader(context_.gate.dns_clearance());
   const auto source = [&](const dns::DnsNeed& need) -> dns::DnsPart {
     if (!view.ready()) return {};
+    explain_missing_rights();
     if (context_.gate.on_trial()) context_.gate.try_out(need);
     if (need.is_plain()) return {&view.catalog()};
     const bool is_known = need.datacenter.empty() || context_.federation->knows(need.datacenter);
@@ -45,6 +47,19 @@ std::string MemberAnswerer::resolve(std::string_view message, dns::DnsTransport 
     return fetch != nullptr && fetch->part ? fetch->part->view() : dns::DnsPart();
   };
   return resolver_.answer_from(message, transport, source, context_.loop.wall());
+}
+
+void MemberAnswerer::explain_missing_rights() {
+  if (context_.loop.now() < next_explanation_) return;
+  next_explanation_ = context_.loop.now() + kExplanationInterval;
+  const std::string_view obstacle = context_.gate.dns_obstacle();
+  if (!obstacle.empty() && obstacle != logged_obstacle_) {
+    context_.log.warn(
+        "DNS finds no services, because {}: run `witan grant dns --dns`, and give this member the token of dns.context "
+        "as --dns-token",
+        obstacle);
+  }
+  logged_obstacle_ = obstacle;
 }
 
 // Returns null at the limit. The result may be finished already.

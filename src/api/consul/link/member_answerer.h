@@ -48,11 +48,15 @@ class MemberAnswerer final : public dns::Answerer, private ViewObserver {
 
   // Returns the response, or sets `missing` to the fetch for which the query must wait.
   std::string resolve(std::string_view message, dns::DnsTransport transport, Fetch*& missing);
+  // Logs why DNS finds no service, because NXDOMAIN cannot say so. Logs each reason once, until the reason changes.
+  void explain_missing_rights();
   Fetch* fetch_of(const std::string& name);
   void on_fetched(const std::string& name, Result<Reply> reply);
 
   Context& context_;
   dns::DnsResolver resolver_;
+  std::string_view logged_obstacle_;
+  Instant next_explanation_;
   std::map<std::string, Fetch> fetches_;  // by dns::part_name()
   size_t waiting_ = 0;                    // queries in `fetches_`
 };
