@@ -8,6 +8,7 @@ import socket
 import struct
 import subprocess
 import threading
+import types
 
 import pytest
 
@@ -23,24 +24,42 @@ def register(member, service, node, address, status="passing", **fields):
     member.put("/v1/catalog/register", {"Node": node, "Address": address, "Service": instance, "Check": check})
 
 
+class SecuredMember:
+    """A member of the recommended cluster with the token of `witan grant --dns`. The operator writes."""
+
+    dns_port, dns_listen = types.SimpleNamespace(number=8600), "127.0.0.1:8600"
+
+    def __init__(self, cluster):
+        self.operator, self.machine = cluster.operator, cluster.members[0]
+        self.machine.restart("--dns-token " + cluster.grant("dns", "--dns").field("token"))
+
+    def put(self, path, body):
+        assert self.operator.consul("PUT", path, body).status == 200
+
+
 @pytest.fixture(scope="module")
-def member(tmp_path_factory):
-    harness.require_witan()
-    with consul_server.cluster(1, tmp_path_factory.mktemp("dns")) as members:
-        one = members[0]
-        register(one, "web", "a", "10.0.0.1", Tags=["V1.2", "blue"], Weights={"Passing": 7, "Warning": 2})
-        register(one, "web", "b", "10.0.0.2", "warning", Address="10.0.1.2", Weights={"Passing": 7, "Warning": 2})
-        register(one, "web", "c", "10.0.0.3", "critical", Tags=["red"])
-        register(one, "six", "a", "10.0.0.1", Address="fd00::1")
-        register(one, "twice", "a", "10.0.0.1")
-        register(one, "twice", "b", "10.0.0.2", Address="10.0.0.1")
-        register(one, "twice", "far", "db.example.com")
-        register(one, "outside", "far", "db.example.com")
-        register(one, "alias", "a", "10.0.0.1", Address="web.service.consul")
-        register(one, "loop", "a", "10.0.0.1", Address="loop.service.consul")
-        meta = {"rack": "7", "rfc1035-note": "plain"}
-        one.put("/v1/catalog/register", {"Node": "x.y", "Address": "10.0.0.9", "NodeMeta": meta})
-        yield one
+def filled_member(recommended):
+    one = SecuredMember(recommended)
+    register(one, "web", "a", "10.0.0.1", Tags=["V1.2", "blue"], Weights={"Passing": 7, "Warning": 2})
+    register(one, "web", "b", "10.0.0.2", "warning", Address="10.0.1.2", Weights={"Passing": 7, "Warning": 2})
+    register(one, "web", "c", "10.0.0.3", "critical", Tags=["red"])
+    register(one, "six", "a", "10.0.0.1", Address="fd00::1")
+    register(one, "twice", "a", "10.0.0.1")
+    register(one, "twice", "b", "10.0.0.2", Address="10.0.0.1")
+    register(one, "twice", "far", "db.example.com")
+    register(one, "outside", "far", "db.example.com")
+    register(one, "alias", "a", "10.0.0.1", Address="web.service.consul")
+    register(one, "loop", "a", "10.0.0.1", Address="loop.service.consul")
+    meta = {"rack": "7", "rfc1035-note": "plain"}
+    one.put("/v1/catalog/register", {"Node": "x.y", "Address": "10.0.0.9", "NodeMeta": meta})
+    return one
+
+
+@pytest.fixture
+def member(filled_member):
+    """The test runs on the member's machine, because DNS listens only on loopback."""
+    with filled_member.machine.inside():
+        yield filled_member
 
 
 WEB = ["A 10.0.0.1", "A 10.0.1.2"]
@@ -97,16 +116,17 @@ def test_additional_section_has_addresses_and_the_client_subnet(member):
     got = dig(member.dns_port, "consul SOA")
     assert re.fullmatch(SOA, *got.answer)
     assert got.authority == ["consul. 0 IN NS n1.node.dc1.consul."]
-    assert got.additional == ["n1.node.dc1.consul. 0 IN A 127.0.0.1"]
+    assert got.additional == [f"n1.node.dc1.consul. 0 IN A {member.machine.address}"]
     assert dig(member.dns_port, "consul +edns=1 +noednsneg").status == "BADVERS"
 
 
-def test_large_srv_answer_has_the_address_of_each_target(member):
+def test_large_srv_answer_has_the_address_of_each_target(member, recommended):
+    writer = recommended.grant("big", "--write", "/witan/services/big/")
     # 400 records need more than the 16 KiB that a compression pointer reaches.
     for block in range(4):
         puts = "".join(f'put /witan/services/big/g/{block}-{i} {{"address":"10.5.{block}.{i}"}}\n' for i in range(100))
-        harness.etcdctl(member.endpoint, "txn", stdin="\n" + re.sub("{.*}", lambda m: json.dumps(m[0]), puts) + "\n\n")
-    member.get("/v1/catalog/services?consistent")
+        writer.etcdctl("txn", stdin="\n" + re.sub("{.*}", lambda m: json.dumps(m[0]), puts) + "\n\n")
+    member.operator.consul("GET", "/v1/catalog/services?consistent")
     got = dig(member.dns_port, "big.service.consul SRV +tcp")
     assert len(got.data) == 400
     assert [record.split()[-1] for record in got.data] == [record.split()[0] for record in got.additional]
@@ -131,7 +151,7 @@ def test_dig_does_not_find_critical_instances(member):
 
 
 @pytest.fixture
-def spare_port():
+def spare_port(member):
     port = harness.Port()
     yield port
     port.release()
@@ -199,7 +219,7 @@ def test_haproxy_sends_no_requests_to_critical_instances(member, spare_port, tmp
         register(member, "shop", "s1", "127.0.0.1", Port=first)
         for status, ports in (("passing", [first, second]), ("critical", [first]), ("passing", [first, second])):
             register(member, "shop", "s2", "127.0.0.1", status, Port=second)
-            eventually(lambda: reached() == set(map(str, ports)))
+            eventually(lambda ports=ports: reached() == set(map(str, ports)))
 
 
 def packet(name=b"\3web\7service\6consul\0", flags=0, questions=1, kind=1, dns_class=1, extra=()):
@@ -253,6 +273,22 @@ def test_pipelined_queries_are_answered_after_a_half_close(member):
         client.sendall((struct.pack(">H", len(packet())) + packet()) * 100 + b"\0\x20cut")
         client.shutdown(socket.SHUT_WR)
         assert client.makefile("rb").read().count(socket.inet_aton("10.0.1.2")) == 100
+
+
+def test_member_logs_why_its_token_finds_no_service(make_recommended):
+    def explains(reason):
+        assert "NXDOMAIN" in machine.run("dig @127.0.0.1 -p 8600 consul.service.consul")
+        return f"DNS finds no services, because {reason}" in machine.log()
+
+    cluster = make_recommended()
+    (machine,) = cluster.members
+    eventually(lambda: explains("it has no token: run `witan grant dns --dns`"))
+    cluster.operator.witan("consul", "acl", "set-agent-token", "dns", cluster.grant("dns").field("token"))
+    eventually(lambda: explains("its token lacks service:read"))
+    cluster.operator.witan("grant", "dns", "--dns")
+    assert machine.run("dig @127.0.0.1 -p 8600 +short consul.service.consul").split() == [machine.address]
+    cluster.operator.witan("grant", "dns", "--revoke")
+    eventually(lambda: explains("its token is unknown"))
 
 
 def test_flags_set_domains_ttls_and_limits(tmp_path):

@@ -1,12 +1,9 @@
-"""Linked clusters: forwarding, DNS, failover, replication from the primary datacenter, and a cut link."""
+"""Links of plain members and of Consul's settings: errors, failover, replication, and a cut link."""
 
-import concurrent.futures
 import contextlib
-import re
 import select
 import socket
 import socketserver
-import subprocess
 import threading
 import time
 
@@ -73,26 +70,6 @@ def executed(server, name):
     return found["Datacenter"], found["Failovers"], len(found["Nodes"])
 
 
-def test_requests_and_names_reach_the_other_datacenter(federate):
-    one, two = federate(dc1=(), dc2=())
-    assert consul(two, "catalog datacenters") == "dc2\ndc1\n"
-    consul(one, "kv put", "-datacenter=dc2", "a", "1")
-    assert (two.get("/v1/kv/a?raw").text, one.get("/v1/kv/a").status) == ("1", 404)
-    one.put("/v1/catalog/register", {"Datacenter": "dc2", "Node": "far", "Address": "10.0.0.9"})
-    assert (addresses(one, "far.node.dc2.consul"), addresses(one, "far.node.consul")) == (["10.0.0.9"], [])
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        index = one.get("/v1/health/service/web?dc=dc2").index
-        waiting = pool.submit(one.get, f"/v1/health/service/web?dc=dc2&index={index}&wait=25s")
-        eventually(lambda: consul_server.blocked_queries(two) == 1)
-        register(two, "web", "10.0.0.2", Tags=["new"])
-        assert waiting.result().json[0]["Node"]["Datacenter"] == "dc2"
-    assert addresses(one, "web.service.dc2.consul") == addresses(one, "new.web.service.dc2.consul") == ["10.0.0.2"]
-    assert dig(one, "web.service.dc2.consul", "SRV") == dig(two, "web.service.dc2.consul", "SRV")
-    for name in ("web.service.consul", "old.web.service.dc2.consul", "web.service.dc3.consul"):
-        assert dig(one, name, "A")["status"] == "NXDOMAIN"
-    assert "n1.dc2" in consul(one, "members", "-wan")
-
-
 def test_unknown_and_stopped_datacenters_and_loops_are_errors(federate):
     one, two = federate(dc1=("--primary-datacenter=dc2",), dc2=("--primary-datacenter=dc1",))
     assert consul(one, "kv get", "-datacenter=dc3", "a", code=1).strip().endswith("(No path to datacenter)")
@@ -111,7 +88,8 @@ def test_bad_links_end_the_start(tmp_path):
         (("--federate=dc2=192.0.2.1:2379",), "without TLS"),
         (("--federate=dc2=127.0.0.1.invalid:2379", "--primary-datacenter=dc3"), "without TLS"),
         (("--federate=dc2=" + ",".join(f"127.0.0.1:{port}" for port in range(1, 258)),), "at most 256"),
-        (("--federate=dc2=https://127.0.0.1:1",), "--trusted-ca-file"),
+        (("--federate=dc2=https://127.0.0.1:1",), "needs --link-ca-file"),
+        (("--link-ca-file=ca.pem",), "needs TLS for clients"),
         (("--federate=127.0.0.1:1",), "NAME=ENDPOINTS"),
         (("--federate=DC 2=127.0.0.1:1",), "no name of a datacenter"),
         (("--primary-datacenter=dc2",), "no link leads to the primary datacenter"),
@@ -174,25 +152,6 @@ def test_nearest_datacenter_is_the_one_with_the_shorter_round_trip(make_consul):
         add_query(one, "nearest", NearestN=2)
         assert one.get("/v1/catalog/datacenters").json == ["dc1", "dc3", "dc2"]
         assert executed(one, "nearest") == ("dc3", 1, 1)
-
-
-def test_proxy_reaches_another_datacenter_under_the_intentions_and_roots_of_the_primary(federate, scene):
-    one, two = federate(dc1=(), dc2=("--primary-datacenter=dc1",))
-    sidecar, _ = scene.service([two], "db")
-    _, port = scene.upstream([one], "web", "db@dc2")
-    with mesh.Load(port):
-        consul(two, "connect ca rotate")
-        eventually(lambda: sidecar.output.text().count("using a certificate") == 2)
-    first, second = (server.get("/v1/connect/ca/roots").json for server in (one, two))
-    for root in first["Roots"] + second["Roots"]:
-        del root["CreateIndex"], root["ModifyIndex"]  # each datacenter has its own indexes
-    assert first == second
-    consul(two, "intention create", "-deny", "web", "db")
-    consul(one, "intention check", "web", "db", code=1)
-    eventually(lambda: answer_at(port) == "")
-    one.kill()
-    _, local = scene.upstream([two], "api", "db")  # dc2 signs without dc1
-    assert answer_at(local) == "db"
 
 
 def test_proxy_follows_a_query_to_another_datacenter_and_back(federate, scene):
@@ -356,22 +315,3 @@ def test_clusters_serve_through_a_cut_link_fail_over_and_converge(scene, tmp_pat
             eventually(lambda: two.member.get("/v1/connect/intentions").json)
         with one:
             eventually(lambda: one.member.get("/v1/kv/a?dc=dc2&raw").text == "local")
-
-
-def test_commands_of_the_pages_work(tmp_path):
-    """The pages have fixed ports, so they run in a network of their own. All processes end with the script."""
-
-    def blocks(page):
-        return re.findall(r"```sh\n(.*?)```", (harness.REPOSITORY / "docs/operate" / page).read_text(), re.S)
-
-    unshare = ["unshare", "--net", "--pid", "--fork", "--kill-child"]
-    if subprocess.run([*unshare, "true"], check=False).returncode != 0:
-        pytest.skip("needs root, with the permission to create namespaces")
-    (tmp_path / "witan").symlink_to(harness.require_witan())
-    (tmp_path / "index.html").write_text("from db")
-    service = "/usr/bin/python3 -m http.server -b 127.0.0.1 8080 &> http.log &\n"
-    script = "ip link set lo up\n" + "".join(blocks("datacenters.md")) + service + blocks("mesh.md")[0]
-    environment = {"PATH": f"{tmp_path}:/usr/sbin:/usr/bin"}
-    command = [*unshare, "bash", "-ec", script]
-    printed = subprocess.check_output(command, cwd=tmp_path, env=environment, text=True, timeout=90)
-    assert (printed.count("10.0.2.5\n"), printed.endswith("from db")) == (2, True), printed

@@ -30,23 +30,51 @@ def verifies(own, roots):
     return subprocess.run(command, capture_output=True, check=False).returncode == 0
 
 
-def test_intention_commands(make_consul):
-    server = make_consul()[0]
-    assert "no intentions" in consul(server, "intention list", code=2)
-    assert consul(server, "intention create", "-meta", "team=a", "web", "db") == "Created: web => db (allow)\n"
-    assert "duplicate" in consul(server, "intention create", "-deny", "web", "db", code=1)
-    consul(server, "intention create", "-deny", "*", "db")
-    consul(server, "intention create", "api", "*")
-    assert consul(server, "intention match", "db") == "web => db (allow)\n* => db (deny)\napi => * (allow)\n"
-    assert consul(server, "intention check", "web", "db") == "Allowed\n"
-    assert consul(server, "intention check", "api", "db", code=1) == "Denied\n"
-    assert "Meta[team]:" in consul(server, "intention get", "web", "db")
-    listed = json.loads(consul(server, "intention list", "-format=json"))
+def test_intention_and_config_commands(recommended):
+    def command(line, code=0):
+        return recommended.operator.run("witan consul " + line, code)
+
+    assert "no intentions" in command("intention list", 2)
+    assert command("intention create -meta team=a web db") == "Created: web => db (allow)\n"
+    assert "duplicate" in command("intention create -deny web db", 1)
+    command("intention create -deny '*' db")
+    command("intention create api '*'")
+    assert command("intention match db") == "web => db (allow)\n* => db (deny)\napi => * (allow)\n"
+    assert command("intention check web db") == "Allowed\n"
+    assert command("intention check api db", 1) == "Denied\n"
+    assert "Meta[team]:" in command("intention get web db")
+    listed = json.loads(command("intention list -format=json"))
     assert [one["Precedence"] for one in listed] == [9, 8, 6]
-    assert "not found" in consul(server, "intention delete", "wbe", "db", code=1)
-    consul(server, "intention delete", listed[0]["ID"])
-    entry = json.loads(consul(restart(server), "config read", "-kind=service-intentions", "-name=db"))
-    assert [(one["Name"], one["Action"]) for one in entry["Sources"]] == [("*", "deny")]
+    assert "not found" in command("intention delete wbe db", 1)
+    command("intention delete " + listed[0]["ID"])
+    recommended.members[0].restart()
+    entry = command("config read -kind=service-intentions -name=db")
+    assert [(one["Name"], one["Action"]) for one in json.loads(entry)["Sources"]] == [("*", "deny")]
+    recommended.operator.witan("consul", "config", "write", "-", stdin='Kind = "service-defaults"\nName = "db"')
+    assert command("config list -kind=service-defaults") == "db\n"
+    for name in ("db", "'*'"):
+        command(f"config delete -kind=service-intentions -name={name}")
+    command("intention list", 2)
+
+
+def test_sidecars_of_the_page_work_with_their_grants_until_a_revocation(recommended):
+    operator = recommended.operator
+    operator.run(mesh.script_of_page("mesh.md", "as the operator"))
+    db, web = (recommended.application(name, name) for name in ("db", "web"))
+    (db.folder / "index.html").write_text("from db")
+    db.spawn("/usr/bin/python3 -m http.server -b 127.0.0.1 8080", "http.log")
+    for machine in (db, web):
+        mesh.start_from_page(machine, "mesh.md", f"on the machine of {machine.name}")
+    assert web.retry("curl -sf 127.0.0.1:9191") == "from db"
+
+    (operator.folder / "ca.json").write_text('{"Provider": "consul", "Config": {"LeafCertTTL": "24h"}}')
+    operator.run("witan consul connect ca set-config -config-file ca.json")
+    assert "24h" in operator.run("witan consul connect ca get-config")
+    assert web.consul("GET", LEAF + "db").status == 403
+    operator.run("witan consul intention delete web db")
+    eventually(lambda: web.run("curl -sf 127.0.0.1:9191", None) == "")
+    operator.run("witan grant web --revoke")
+    eventually(lambda: ":9191" not in web.run("ss -ltn"))
 
 
 def test_intentions_from_files_are_all_checked_before_the_first_is_created(make_consul, tmp_path):

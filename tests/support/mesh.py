@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import re
 import socket
 import socketserver
 import ssl
@@ -26,6 +27,19 @@ def run(*words, code=0, stdin=""):
 
 def consul(server, command, *words, **named):
     return run("consul", *command.split(), f"-http-addr={server.consul_listen}", *words, **named)
+
+
+def script_of_page(page, place):
+    """Returns the block of a page in docs/operate whose first line is the comment `place`."""
+    text = (harness.REPOSITORY / "docs/operate" / page).read_text()
+    return "set -e\n" + re.search(rf"```sh\n# {place}\n(.*?)```", text, re.S)[1]
+
+
+def start_from_page(machine, page, place):
+    """Runs such a block. Its last command becomes the background program of the machine."""
+    before, _, last = script_of_page(page, place).rpartition("\nwitan ")
+    (machine.folder / "start.sh").write_text(f"{before}\nexec witan {last}")
+    machine.start("bash start.sh")
 
 
 class Program(harness.Server):
