@@ -53,7 +53,7 @@ struct MessengerOptions {
   std::string id = {};                 // stays the same when the program restarts
   std::string listen = "127.0.0.1:0";  // port 0: any free port
   // "host" or "host:port" by which others reach this program. Default: `listen`, or for 0.0.0.0 the only IPv4 address
-  // of the machine.
+  // of the machine, or else its address towards the cluster.
   std::string advertise = {};
   std::string data = {};                  // anything that others need to know; at most 64 KiB
   size_t concurrency = 8;                 // calls of one method that run at once, each on a thread

@@ -42,7 +42,7 @@ struct WITAN_API Instance {
   std::string zone = {};
   std::vector<std::string> tags = {};
   std::map<std::string, std::string> meta = {};
-  std::string node = {};            // default: named after the address
+  std::string node = {};            // default: named after the address; with "SERVICE@" if the rights need that
   std::string id = {};              // default: "<service>-<port>"
   Health health = Health::Passing;  // in a view: the worst status of the checks of the instance and of its node
 

@@ -7,6 +7,7 @@
 
 #include "api/consul/link/protocol.h"
 #include "foundation/base/check.h"
+#include "foundation/env/shared_name.h"
 #include "foundation/env/timer.h"
 #include "foundation/wire/consul_refusal.h"
 
@@ -159,7 +160,11 @@ Link::Client Link::next_candidate() {
     next_ = rng_.below(addresses_.size());
   }
   const env::Address& address = addresses_[next_++ % addresses_.size()];
-  if (member_ && member_->address() == address) return member_;
+  if (member_ && member_->address() == address) {
+    // A new client reaches the next machine of a name. Every other turn shows whether the present member still answers.
+    probed_namesake_ = !has_leader_ && env::may_name_several(address) && !probed_namesake_;
+    if (!probed_namesake_) return member_;
+  }
   return std::make_shared<api::consul::MemberClient>(loop_, network_, address, options_.memory);
 }
 

@@ -110,6 +110,7 @@ class Link {
   size_t refused_at_probe_ = 0;          // the value of `failed_probes_` after the last refusal
   Client member_;                        // null: none answers
   bool has_leader_ = false;              // requires `member_`
+  bool probed_namesake_ = false;         // the last turn of the name of `member_` was used for another machine
   uint64_t generation_ = 0;
   Instant lost_at_;  // when `member_` became null
   Instant leader_lost_at_;

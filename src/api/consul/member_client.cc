@@ -7,6 +7,8 @@
 #include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
+#include "foundation/env/shared_name.h"
+
 namespace witan::api::consul {
 namespace {
 
@@ -53,7 +55,7 @@ Attempt judge_attempt(const Result<wire::Http1Answer>& answer) {
 class MemberClient::Call final : public env::Operation {
  public:
   Call(MemberClient& client, Blob request, Duration timeout, Done done)
-      : client_(client), done_(std::move(done)), memory_(client.memory_),
+      : client_(client), target_(client.target_), done_(std::move(done)), memory_(client.memory_),
         exchange_(
             client.loop_,
             {.request = std::move(request), .timeout = timeout, .has_enough = std::bind_front(&Call::check, this)},
@@ -73,7 +75,19 @@ class MemberClient::Call final : public env::Operation {
     return false;
   }
 
-  // Returns the connection to the client, and calls done_, which may destroy this object.
+  // The result of a call that began before the last change of the client's target does not change the target again.
+  void return_connection(const Result<wire::Http1Answer>& answer) {
+    std::unique_ptr<http::Connection> connection = exchange_.take_connection();
+    const env::Address reached = connection ? env::at_same_machine(target_, connection->peer()) : client_.address_;
+    if (target_ == client_.target_ && (answer || !connection)) client_.aim_at(reached);
+    if (answer && answer->header("connection") != "close" && reached == client_.target_) {
+      client_.keep(std::move(connection));
+    } else {
+      client_.discard(std::move(connection));
+    }
+  }
+
+  // Calls done_, which may destroy this object.
   void finish(Result<wire::Http1Answer> answer) {
     // An HTTP port refuses the preface, and other ports answer in another protocol.
     const bool is_wrong_port = answer ? answer->status == 400 && answer->body.starts_with("malformed HTTP request")
@@ -83,11 +97,7 @@ class MemberClient::Call final : public env::Operation {
                     "this port does not serve agents; name the peer port (ports.serf_lan) or the etcd port of a "
                     "member of this release");
     }
-    if (answer && answer->header("connection") != "close") {
-      client_.keep(exchange_.take_connection());
-    } else {
-      client_.discard(exchange_.take_connection());
-    }
+    return_connection(answer);
     if (!answer && answer.error().code != Code::Exhausted) {
       const std::string address = client_.address_.text();
       if (!answer.error().message.contains(address)) answer.error().message.insert(0, address + ": ");
@@ -96,6 +106,7 @@ class MemberClient::Call final : public env::Operation {
   }
 
   MemberClient& client_;
+  const env::Address target_;  // of the client, at the start of this call
   Done done_;
   env::MemoryShare memory_;
   http::Exchange exchange_;
@@ -116,7 +127,7 @@ std::unique_ptr<env::Operation> MemberClient::call(const Blob& request, Duration
   if (idle) {
     call->exchange().send(std::move(idle));
   } else {
-    network_.connect(loop_, address_, std::min(timeout, kConnectTimeout), call->exchange().send_when_connected());
+    network_.connect(loop_, target_, std::min(timeout, kConnectTimeout), call->exchange().send_when_connected());
   }
   return call;
 }
@@ -129,6 +140,12 @@ std::unique_ptr<http::Connection> MemberClient::take_idle() {
     discard(std::move(last.connection));
   }
   return nullptr;
+}
+
+void MemberClient::aim_at(env::Address target) {
+  if (target == target_) return;
+  target_ = std::move(target);
+  for (Idle& idle : std::exchange(idle_, {})) discard(std::move(idle.connection));
 }
 
 void MemberClient::keep(std::unique_ptr<http::Connection> connection) {

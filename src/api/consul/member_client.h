@@ -17,6 +17,7 @@
 #include "foundation/env/network.h"
 #include "foundation/env/operation.h"
 #include "foundation/http/exchange.h"
+#include "foundation/wire/consul_refusal.h"
 
 namespace witan::api::consul {
 
@@ -38,8 +39,7 @@ inline constexpr std::string_view kAddressHeader = "x-witan-address";
 inline constexpr std::string_view kAgentTokenHeader = "x-witan-agent-token";
 // The datacenters that have forwarded a request, separated by commas.
 inline constexpr std::string_view kViaHeader = "x-witan-via";
-// A header of an error after which the request was certainly not applied, and may succeed at another member.
-inline constexpr std::string_view kNotAppliedHeader = "x-witan-not-applied";
+using wire::kNotAppliedHeader;
 
 // Returns the bytes of a request. `headers` are lines, each with "\r\n".
 std::string member_request(std::string_view method, std::string_view target, std::string_view headers = {},
@@ -64,7 +64,8 @@ Attempt judge_attempt(const Result<wire::Http1Answer>& answer);
 // blocking query, and waits less than ten seconds for a leader.
 inline Duration answer_timeout(Duration wait) { return wait + wait / 16 + seconds(10); }
 
-// A connection carries one request at a time, and is used again afterwards.
+// A connection carries one request at a time, and is used again afterwards. If the address is a name of several
+// members, the client stays with the member that answers first, until a request cannot be sent to that member.
 class MemberClient {
  public:
   // Errors: Unavailable, if the request was not sent; Unknown, if it was sent and the connection ended or the time was
@@ -88,6 +89,8 @@ class MemberClient {
 
   // Returns a connection that can carry a request; null if there is none.
   std::unique_ptr<http::Connection> take_idle();
+  // Changes target_, and closes the idle connections to the former target.
+  void aim_at(env::Address target);
   // Makes the connection idle, unless too many are.
   void keep(std::unique_ptr<http::Connection> connection);
   // Closes the connection in the next turn. Accepts null.
@@ -96,6 +99,7 @@ class MemberClient {
   env::Loop& loop_;
   env::Network& network_;
   const env::Address address_;
+  env::Address target_ = address_;  // also prefers a machine, to which all idle connections lead
   const env::MemoryBudget memory_;
   std::vector<Idle> idle_;                                    // the last one was used last
   std::vector<std::unique_ptr<http::Connection>> discarded_;  // destroyed in the next turn, outside of their callbacks

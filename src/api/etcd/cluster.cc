@@ -1,9 +1,11 @@
 // Cluster: lists and changes the members. As in etcd, the response headers have no revision.
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "api/etcd/handlers.h"
 #include "api/etcd/member_urls.h"
+#include "foundation/env/name_service.h"
 #include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
@@ -44,6 +46,38 @@ void change(Service& service, CallKey call, node::MemberChange what) {
         if (!result) return service.fail(call, status_of(result.error()));
         service.reply(call, response_of<Response>(service, result->members, result->term));
       });
+}
+
+// Adds URLs with `names` to each member that has only an IP address, because etcd's auto-sync replaces a client's
+// endpoints by the listed URLs. The IP address stays, because `etcdctl endpoint health --cluster` would otherwise miss
+// a dead member, and Patroni could not pass a member that hangs.
+void add_lasting_urls(std::vector<node::MemberInfo>& members, std::span<const std::string> names) {
+  for (node::MemberInfo& member : members) {
+    if (member.client_urls.size() != 1) continue;
+    const std::string url = member.client_urls.front();
+    const std::string scheme = url.starts_with("https://") ? "https://" : "http://";
+    if (!url.starts_with(scheme)) continue;
+    const Result<env::Address> own = env::parse_address(url.substr(scheme.size()));
+    if (!own || !env::is_ip_address(own->host)) continue;
+    for (const std::string& name : names) {
+      const std::string label = name.substr(0, name.find('.'));
+      const bool is_of_other = label != member.name && std::ranges::count(members, label, &node::MemberInfo::name) > 0;
+      if (!is_of_other) member.client_urls.push_back(scheme + env::Address{name, own->port}.text());
+    }
+  }
+}
+
+// `names` must outlive the call.
+void list_members(Service& service, CallKey call, std::string_view message, std::span<const std::string> names) {
+  etcdserverpb::MemberListRequest request;
+  if (!service.parse(call, message, request)) return;
+  const auto consistency = request.linearizable() ? node::Consistency::Linearizable : node::Consistency::Local;
+  service.client().members(consistency, [&service, call, names](node::Answer<std::vector<node::MemberInfo>> answer) {
+    if (!answer) return service.fail(call, status_of(answer.error()));
+    add_lasting_urls(*answer, names);
+    const uint64_t term = service.client().view().term;
+    service.reply(call, response_of<etcdserverpb::MemberListResponse>(service, *answer, term));
+  });
 }
 
 }  // namespace
@@ -88,14 +122,11 @@ void cluster_member_promote(Service& service, CallKey call, std::string_view mes
 }
 
 void cluster_member_list(Service& service, CallKey call, std::string_view message) {
-  etcdserverpb::MemberListRequest request;
-  if (!service.parse(call, message, request)) return;
-  const auto consistency = request.linearizable() ? node::Consistency::Linearizable : node::Consistency::Local;
-  service.client().members(consistency, [&service, call](const node::Answer<std::vector<node::MemberInfo>>& answer) {
-    if (!answer) return service.fail(call, status_of(answer.error()));
-    const uint64_t term = service.client().view().term;
-    service.reply(call, response_of<etcdserverpb::MemberListResponse>(service, *answer, term));
-  });
+  list_members(service, call, message, service.options().lasting_names);
+}
+
+void cluster_member_inquiry(Service& service, CallKey call, std::string_view message) {
+  list_members(service, call, message, {});
 }
 
 }  // namespace witan::api::etcd

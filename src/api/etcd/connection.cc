@@ -52,6 +52,14 @@ bool is_inquiry(const wire::GrpcCall& call) {
          wire::find_metadata(call.metadata, health::kInquiryHeader).has_value();
 }
 
+// True for the calls with which a client of etcd resumes its streams after the death of its member. Go's client ends a
+// watch for good at "no leader", and reconnects just when our members begin their election. Witan's library, which
+// sends no user agent, tries another member instead.
+bool resumes_stream(const wire::GrpcCall& call, const Method& method) {
+  return (method.open != nullptr || call.path == "/etcdserverpb.Auth/Authenticate") &&
+         wire::find_metadata(call.metadata, "user-agent").has_value();
+}
+
 }  // namespace
 
 Connection::Connection(Service& service, ConnectionOwner& owner, uint32_t id, std::unique_ptr<env::Connection> socket,
@@ -231,8 +239,9 @@ std::optional<Status> Connection::refusal(const wire::GrpcCall& call, const Meth
   }
   const auto version = wire::find_metadata(call.metadata, "client-api-version");
   if (version && !is_utf8(*version)) return status_of(Error::InvalidClientVersion);
-  if (require_leader && view.leader == kNoMember) return status_of(Error::NoLeader);
-  return std::nullopt;
+  if (!require_leader || view.leader != kNoMember) return std::nullopt;
+  if (service_.expects_leader_soon() && resumes_stream(call, *method)) return std::nullopt;
+  return status_of(Error::NoLeader);
 }
 
 void Connection::on_call(const wire::GrpcCall& call) {
@@ -244,6 +253,7 @@ void Connection::on_call(const wire::GrpcCall& call) {
   entry.method = method;
   if (method->open == lease_keep_alive) ++renewal_streams_;
   entry.require_leader = require_leader;
+  entry.inquires_members = method->unary == cluster_member_list && is_inquiry(call);
   entry.has_user_agent = method->open != nullptr && wire::find_metadata(call.metadata, "user-agent").has_value();
   entry.received = received_;
   if (input_ended_) entry.source.half_close(*input_ended_);
@@ -314,7 +324,8 @@ void Connection::on_message(wire::StreamId stream, std::string_view message) {
   if (reads_many(*method, message)) return begin_or_wait(stream, message);
   call.request_bytes = message.size();
   unanswered_ += message.size();
-  method->unary(service_, CallKey{id_, stream}, message);
+  const UnaryHandler handler = call.inquires_members ? cluster_member_inquiry : method->unary;
+  handler(service_, CallKey{id_, stream}, message);
 }
 
 // Each paused stream keeps its first window. These windows must not take the memory that their messages wait for.

@@ -83,6 +83,7 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   struct Call {
     const Method* method = nullptr;
     bool require_leader = false;
+    bool inquires_members = false;           // MemberList of `witan status`
     bool has_user_agent = false;             // only set for calls with a handler
     bool has_request = false;                // of a unary call; a second message is ignored
     std::unique_ptr<StreamHandler> handler;  // null for unary calls, and before admit()

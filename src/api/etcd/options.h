@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "api/etcd/snapshot_container.h"
 #include "core/serving/access/options.h"
@@ -43,6 +44,8 @@ struct Options {
   uint64_t seed = 1;  // for the random part of progress_interval
   // Metrics of the whole process, for /metrics. If null, /metrics does not exist. Must outlive the server.
   const env::Metrics* metrics = nullptr;
+  // Host names that lead to the members also after their IP addresses have changed, for MemberList.
+  std::vector<std::string> lasting_names;
   AccessOptions access;
   Pages* pages = nullptr;  // null: there is no console; must outlive the server
   // For the tools of etcd. If null, they receive the same file as `witan backup`.

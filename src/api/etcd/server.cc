@@ -128,10 +128,12 @@ void Server::on_access() {
 // Streams with `hasleader` are cancelled only after three election timeouts without a leader, because reconnecting
 // costs far more than waiting (etcd, server/etcdserver/api/v3rpc/interceptor.go: monitorLeader).
 void Server::on_view(const node::View& view) {
-  if (view.leader != kNoMember) {
+  const bool had_leader = std::exchange(has_leader_, view.leader != kNoMember);
+  if (has_leader_) {
     loop_.cancel(leaderless_timer_);
     leaderless_timer_ = 0;
   } else if (leaderless_timer_ == 0) {
+    if (had_leader) service_.on_leader_lost();
     const Instant when = loop_.now() + 3 * service_.options().election_timeout;
     leaderless_timer_ = loop_.call_at(when, [this] { cancel_leaderless(); });
   }

@@ -84,6 +84,7 @@ class Server final : public FrontEnd, public Transport, public node::ChangeListe
   node::Client& client_;
   Service service_;
   ConnectionTable<Connection> connections_;
+  bool has_leader_ = true;  // in the last view; the election before the first view counts like any other
   env::TimerId leaderless_timer_ = 0;
   TrialRounds trial_rounds_{loop_, [this] { return connections_.sorted_ids(); },
                             [this](uint32_t id) {

@@ -170,6 +170,24 @@ TEST_F(ServerTest, CallsWithHasleaderFailWithoutALeader) {
   EXPECT_EQ(stream.message(), "etcdserver: no leader");
 }
 
+TEST_F(ServerTest, ForeignClientResumesItsWatchDuringAnElection) {
+  const wire::GrpcClientConnection::Headers of_go = {{"hasleader", "true"}, {"user-agent", "grpc-go/1.64.0"}};
+  Peer peer(loop, server);
+  const auto login_error = [&] {
+    return peer.call("/etcdserverpb.Auth/Authenticate", etcdserverpb::AuthenticateRequest(), of_go).message();
+  };
+  client.set_view({.leader = kNoMember, .term = 4});
+  const StreamId early = peer.client.start(kWatch, of_go);
+  EXPECT_NE(login_error(), "etcdserver: no leader");
+  loop.run_for(milliseconds(1100));
+  EXPECT_EQ(login_error(), "etcdserver: no leader");
+  EXPECT_EQ(peer.call(kWatch, watch_of("k"), of_go).message(), "etcdserver: no leader");
+  EXPECT_FALSE(peer.client.answer(early).closed);
+  loop.run_for(seconds(2));
+  peer.pump();
+  EXPECT_EQ(peer.client.answer(early).message(), "etcdserver: no leader");
+}
+
 TEST_F(ServerTest, StreamsWithHasleaderEndAfterThreeElectionTimeoutsWithoutALeader) {
   Peer peer(loop, server);
   const StreamId wants = peer.client.start(kWatch, {{"hasleader", "true"}});

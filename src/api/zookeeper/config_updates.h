@@ -5,6 +5,7 @@
 #include <span>
 
 #include "api/zookeeper/config_znode.h"
+#include "api/zookeeper/options.h"
 #include "api/zookeeper/watches.h"
 #include "core/node/client.h"
 #include "foundation/base/blob.h"
@@ -15,8 +16,10 @@ namespace witan::api::zookeeper {
 class ConfigUpdates {
  public:
   // `shows_one`: see ConfigZnode.
-  ConfigUpdates(node::Client& client, Watches& watches, bool shows_one)
-      : client_(client), watches_(watches), znode_(shows_one) {}
+  ConfigUpdates(node::Client& client, Watches& watches, const Options& options)
+      : client_(client), watches_(watches),
+        znode_(options.reconfig,
+               options.hides_client_ips ? ConfigZnode::ClientIps::Hidden : ConfigZnode::ClientIps::Shown) {}
   ConfigUpdates(const ConfigUpdates&) = delete;
   ConfigUpdates& operator=(const ConfigUpdates&) = delete;
 

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "foundation/env/name_service.h"
 #include "foundation/env/network.h"
 
 namespace witan::api::zookeeper {
@@ -19,6 +20,16 @@ std::string address_of(const std::string& url) {
   return address ? address->text() : url;
 }
 
+// Clears all addresses for clients or none, because Curator would use only the members that keep an address.
+void hide_client_ips(std::vector<MemberInfo>& members) {
+  const auto has_ip = [](const MemberInfo& member) {
+    const Result<env::Address> address = env::parse_address(member.zookeeper);
+    return address && env::is_ip_address(address->host);
+  };
+  if (std::ranges::none_of(members, has_ip)) return;
+  for (MemberInfo& member : members) member.zookeeper.clear();
+}
+
 }  // namespace
 
 bool ConfigZnode::is_shown(std::span<const MemberInfo> members) const {
@@ -30,7 +41,9 @@ bool ConfigZnode::is_shown(std::span<const MemberInfo> members) const {
 
 bool ConfigZnode::take(std::span<const MemberInfo> members, uint64_t version, WallTime changed, store::Revision since) {
   if (!text_.is_null() && version < version_) return false;
-  Blob text(is_shown(members) ? config_text(members, version) : std::string());
+  std::vector<MemberInfo> listed(members.begin(), members.end());
+  if (client_ips_ == ClientIps::Hidden) hide_client_ips(listed);
+  Blob text(is_shown(members) ? config_text(listed, version) : std::string());
   const bool is_change = !text_.is_null() && text.view() != text_.view();
   text_ = std::move(text);
   version_ = version;

@@ -9,6 +9,9 @@
 //
 // The znode of a single member is empty, as in ZooKeeper. Otherwise Curator would replace the addresses that its user
 // configured by this one address.
+//
+// For the same reason, the addresses for clients are left out if they are IP addresses that may change. The name of all
+// members cannot stand in their place, because older releases of Curator replace a name by its first address.
 #pragma once
 
 #include <cstdint>
@@ -25,8 +28,11 @@ namespace witan::api::zookeeper {
 // The znode's data as known to one API loop.
 class ConfigZnode {
  public:
+  enum class ClientIps : uint8_t { Shown, Hidden };
+
   // `shows_one`: a single member is shown, too, if it has a peer port, because a reconfig may add members to it.
-  explicit ConfigZnode(bool shows_one = false) : shows_one_(shows_one) {}
+  explicit ConfigZnode(bool shows_one = false, ClientIps client_ips = ClientIps::Shown)
+      : shows_one_(shows_one), client_ips_(client_ips) {}
 
   // Stores the members of `version`, unless a newer version is stored. Returns whether watchers must be notified, which
   // the first call never requires. `since` is View::members_since.
@@ -41,6 +47,7 @@ class ConfigZnode {
   bool is_shown(std::span<const node::MemberInfo> members) const;
 
   const bool shows_one_;
+  const ClientIps client_ips_;
   Blob text_;  // null: the members are not known yet; empty: a single member, which is not shown
   uint64_t version_ = 0;
   WallTime changed_;

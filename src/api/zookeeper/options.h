@@ -53,6 +53,7 @@ struct Options {
   // Whether clients that accept a read-only server are served while there is no leader, and after how long.
   bool read_only = false;
   Duration read_only_after = seconds(2);
+  bool hides_client_ips = false;  // in /zookeeper/config; see config_znode.h
   // Whether clients with write permission for /zookeeper/config may change the membership (reconfig).
   bool reconfig = false;
   // A connection that has no session after this time is closed.

@@ -50,6 +50,10 @@ Error error_of(const RpcResult& result);
 //   - requests that were refused because their token had ended (set_user()). At the timeout they are Unavailable;
 //   - reads and revokes with any outcome but a final error. They may use half of the remaining time on one member.
 // After such an error the next attempt uses another member. A write with an unknown outcome is never sent again.
+//
+// A member without a leader keeps a request until the timeout. So a client that has a choice of members, and was not
+// served just now, asks the member to refuse the request instead. The client waits only at the last member that it
+// tries.
 class Api {
  public:
   template <class Response>
@@ -71,7 +75,7 @@ class Api {
   // A transaction that contains only ranges is retried like a read.
   void txn(const TxnRequest& request, Duration timeout, Done<TxnResponse> done);
 
-  // Grants and keep-alives are retried only for a new token, because callers compute deadlines from the call's time.
+  // Grants and keep-alives are retried only without a pause, because callers compute deadlines from the call's time.
   void grant(const LeaseGrantRequest& request, Duration timeout, Done<LeaseGrantResponse> done);
   // The response has the ttl 0 if the lease does not exist.
   void keep_alive(const LeaseKeepAliveRequest& request, Duration timeout, Done<LeaseKeepAliveResponse> done);
@@ -135,10 +139,12 @@ class Api {
     std::string request;
     Kind kind = Kind::Write;
     Instant deadline;
-    Instant sent;            // time of the last attempt
-    uint64_t token = 0;      // the number of the token that the last attempt used
-    bool anonymous = false;  // the last attempt had no token, because authentication was disabled
-    int refusals = 0;        // attempts that needed a new token
+    Instant sent;                  // time of the last attempt
+    uint64_t token = 0;            // the number of the token that the last attempt used
+    bool anonymous = false;        // the last attempt had no token, because authentication was disabled
+    int refusals = 0;              // attempts that needed a new token
+    bool seeks_leader = true;      // false: the call does not make the client pass a member without a leader
+    bool demanded_leader = false;  // in the last attempt
     Backoff backoff;
     Function<void(Result<std::string>)> done;
   };
@@ -158,6 +164,8 @@ class Api {
   void attempt(Call call);
   void send(Call call);
   void on_result(Call call, RpcResult result);
+  // Repeats a call that a member without a leader has refused, at the next member.
+  void pass_member(Call call);
   // Whether a new login may cure the error of the last attempt.
   bool needs_login(const Call& call, const Error& error) const;
   // Repeats the call with a new token.
@@ -168,6 +176,8 @@ class Api {
   env::Loop& loop_;
   Channel& channel_;
   Rng rng_;
+  const size_t members_;       // that the endpoints may stand for
+  size_t passed_members_ = 0;  // since served_
   uint64_t cluster_ = 0;
   Revision revision_ = 0;  // of cluster_
   Revision last_put_ = 0;  // the revision of the latest put(), which has no deletions

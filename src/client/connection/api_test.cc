@@ -113,6 +113,32 @@ TEST_F(ApiTest, WriteThatWasCertainlyNotDoneIsRepeated) {
   EXPECT_EQ(etcd_.find("a")->version, 1);
 }
 
+TEST_F(ApiTest, WriteOfANewOrIdleClientPassesAMemberWithoutALeaderAtOnce) {
+  for (int version = 1; version <= 3; ++version) {
+    fail_next("Put", Fault::CutOff);
+    ASSERT_TRUE(put("a", milliseconds(100)).has_value());
+    EXPECT_EQ(etcd_.find("a")->version, version);
+    EXPECT_EQ(client_.network.connections_made(), version + 1);
+    loop_.run_for(seconds(2));
+  }
+}
+
+TEST_F(ApiTest, PassingAMemberKeepsTheOutcomesOfOtherWrites) {
+  fail_next("Put", Fault::Slow);
+  fail_next("Put", Fault::CutOff);
+  bool is_written = false;
+  client_.api.put({.key = "slow"}, seconds(5), [&](const auto& result) { is_written = result.has_value(); });
+  EXPECT_TRUE(put("a").has_value());
+  EXPECT_TRUE(is_written);
+  EXPECT_EQ(client_.network.connections_made(), 2);
+}
+
+TEST_F(ApiTest, WriteWaitsAtTheLastMemberIfNoMemberHasALeader) {
+  for (int i = 0; i < 10; ++i) fail_next("Put", Fault::CutOff);
+  EXPECT_EQ(put("a").error().code, Code::Unknown);
+  EXPECT_EQ(etcd_.requests("Put"), FakeEtcd::kMembers);
+}
+
 TEST_F(ApiTest, ReadIsRepeatedOnAnotherMember) {
   etcd_.put("a", "v");
   for (const Fault fault :

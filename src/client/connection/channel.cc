@@ -7,6 +7,7 @@
 #include "client/connection/grpc_timeout.h"
 #include "foundation/base/chain.h"
 #include "foundation/base/check.h"
+#include "foundation/env/shared_name.h"
 #include "foundation/env/tls_rejection.h"
 
 namespace witan::client {
@@ -30,8 +31,10 @@ bool demands_tls(std::string_view bytes) {
   return is_bad_request && (bytes.contains("https") || bytes.contains("HTTPS"));
 }
 
-// A user may name an endpoint twice.
-size_t count_distinct(const std::vector<env::Address>& endpoints) {
+// A user may name an endpoint twice. A single name counts as several machines, so that one member with a wrong
+// certificate does not end a call.
+size_t count_machines(const std::vector<env::Address>& endpoints) {
+  if (endpoints.size() == 1) return env::attempts_for(endpoints);
   std::set<std::string> texts;
   for (const env::Address& endpoint : endpoints) texts.insert(endpoint.text());
   return texts.size();
@@ -63,7 +66,7 @@ Channel::StreamKey Channel::add(Call call) {
     const auto found = calls_.find(key);
     if (found == calls_.end()) return;
     if (connection_ == nullptr) return connect();
-    if (server_is_leaving()) return;  // the call starts on the next connection
+    if (is_leaving()) return;  // the call starts on the next connection
     start(key, found->second);
     flush();
   }));
@@ -90,7 +93,7 @@ void Channel::on_timeout(StreamKey key) {
   if (sent) grpc_->abandon(call.stream);
   end(key, {.outcome = sent ? RpcOutcome::Lost : RpcOutcome::NotSent, .error = kNoAnswerInTime, .message = {}});
   flush();
-  if (server_is_leaving()) leave_with_server();
+  if (is_leaving()) disconnect_if_finished();
 }
 
 Channel::StreamKey Channel::open(std::string path, Function<void(std::string_view)> on_message,
@@ -172,7 +175,9 @@ void Channel::connect() {
   CHECK(!endpoints_.empty(), "the client has no endpoints");
   connecting_ = true;
   endpoint_ =
-      endpoints_[choice_ == Choice::InTurn ? next_endpoint_++ % endpoints_.size() : rng_.below(endpoints_.size())];
+      endpoints_[choice_ == Choice::InTurn ? next_endpoint_ % endpoints_.size() : rng_.below(endpoints_.size())];
+  machine_ = endpoints_.size() == 1 ? std::to_string(next_endpoint_ % count_machines(endpoints_)) : endpoint_.text();
+  ++next_endpoint_;
   network_.connect(loop_, endpoint_, kConnectTimeout,
                    guard_.wrap([this, attempt = ++attempt_](Result<std::unique_ptr<env::Connection>> connection) {
                      if (attempt == attempt_) on_connected(std::move(connection));
@@ -184,7 +189,7 @@ void Channel::on_connected(Result<std::unique_ptr<env::Connection>> connection) 
   if (!connection) {
     const std::string& reason = connection.error().message;
     if (env::is_tls_rejection(reason)) return on_rejected(reason);
-    rejections_.on_unreachable(endpoint_.text());
+    rejections_.on_unreachable(machine_);
     return disconnect(Unsent::Fail, reason);
   }
   answered_ = false;
@@ -201,8 +206,8 @@ void Channel::on_connected(Result<std::unique_ptr<env::Connection>> connection) 
 void Channel::on_bytes(std::string_view bytes) {
   if (!answered_) {
     if (demands_tls(bytes)) {
-      return on_rejected(
-          env::tls_rejection(endpoint_.text() + ": it requires TLS", "use https:// and name the authority (cacert)"));
+      return on_rejected(env::tls_rejection(endpoint_.text() + ": it requires TLS",
+                                            "use a context, or https:// and the authority (cacert)"));
     }
     answered_ = true;
     rejections_.on_accepted();
@@ -214,16 +219,16 @@ void Channel::on_bytes(std::string_view bytes) {
   deliver_all();
   if (!valid) return disconnect(Unsent::Retry, "the server violated the protocol");
   flush();
-  if (server_is_leaving()) leave_with_server();
+  if (is_leaving()) disconnect_if_finished();
 }
 
-// Handles GOAWAY. Unary calls may finish on the old connection. Streams are closed, because they would otherwise stay
+// Unary calls may finish on the old connection. Streams are closed, because they would otherwise stay
 // open until the server closes the connection.
-void Channel::leave_with_server() {
+void Channel::disconnect_if_finished() {
   for (const auto& [key, call] : calls_) {
     if (call.unary && call.started()) return;
   }
-  disconnect(Unsent::Retry, "the server is stopping");
+  disconnect(Unsent::Retry, leaves_ ? "the client closed the connection" : "the server is stopping");
 }
 
 void Channel::watch_connection() {
@@ -252,8 +257,8 @@ void Channel::on_closed(std::string_view reason) {
 }
 
 void Channel::on_rejected(const std::string& reason) {
-  rejections_.on_rejected(endpoint_.text(), loop_.now());
-  const bool is_final = rejections_.are_final(count_distinct(endpoints_), loop_.now());
+  rejections_.on_rejected(machine_, loop_.now());
+  const bool is_final = rejections_.are_final(count_machines(endpoints_), loop_.now());
   drop_connection();
   for (const StreamKey key : keys()) {
     end(key, {.outcome = RpcOutcome::NotSent, .error = reason, .message = {}, .rejected = is_final});
@@ -261,9 +266,10 @@ void Channel::on_rejected(const std::string& reason) {
 }
 
 void Channel::drop_connection() {
-  if (connection_ != nullptr && !answered_) rejections_.on_dropped(endpoint_.text());
+  if (connection_ != nullptr && !answered_) rejections_.on_dropped(machine_);
   ++attempt_;
   connecting_ = false;
+  leaves_ = false;
   connection_.reset();
   grpc_.reset();
   started_.clear();
@@ -282,6 +288,13 @@ void Channel::flush() {
 void Channel::reconnect() {
   loop_.post(guard_.wrap([this, attempt = attempt_] {
     if (attempt == attempt_) disconnect(Unsent::Retry, "the client closed the connection");
+  }));
+}
+
+void Channel::leave() {
+  leaves_ = connected();
+  loop_.post(guard_.wrap([this] {
+    if (is_leaving()) disconnect_if_finished();
   }));
 }
 

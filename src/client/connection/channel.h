@@ -93,6 +93,10 @@ class Channel : private env::ConnectionHandler {
   // Closes the current connection, so that the next call chooses an endpoint again. Repeated calls for the same
   // connection have no further effect.
   void reconnect();
+  // Like reconnect(), but the unary calls that were sent may finish first. New calls wait for the next connection.
+  void leave();
+  // True after leave() or the server's GOAWAY, until the connection is closed.
+  bool is_leaving() const { return leaves_ || (grpc_ != nullptr && grpc_->goaway_code() >= 0); }
   // Closes the connection and never connects again. Later unary calls end as NotSent, after their timeout at the
   // latest. Later streams never end, so their owner must close() them.
   void shut_down();
@@ -131,8 +135,7 @@ class Channel : private env::ConnectionHandler {
   void flush();
   void watch_connection();
   void check_connection();
-  bool server_is_leaving() const { return grpc_ != nullptr && grpc_->goaway_code() >= 0; }
-  void leave_with_server();
+  void disconnect_if_finished();
   enum class Unsent : uint8_t { Retry, Fail };
   void disconnect(Unsent unsent, const std::string& reason);
   // Closes a connection on which TLS has failed, and ends all calls as NotSent.
@@ -145,12 +148,14 @@ class Channel : private env::ConnectionHandler {
   Rng rng_;
   std::vector<env::Address> endpoints_;
   Choice choice_ = Choice::Random;
-  size_t next_endpoint_ = 0;  // for Choice::InTurn
+  size_t next_endpoint_ = 0;  // counts the attempts to connect
   env::Address endpoint_;
+  std::string machine_;  // identifies endpoint_ for rejections_
   Headers common_headers_;
   std::unique_ptr<wire::GrpcClientConnection> grpc_;  // exists as long as connection_
   std::unique_ptr<env::Connection> connection_;
   bool connecting_ = false;
+  bool leaves_ = false;    // leave() was called for connection_
   bool answered_ = false;  // the server has sent bytes on connection_
   Rejections rejections_;
   bool shut_down_ = false;

@@ -39,6 +39,8 @@ class Troubles {
   void on_refusal(const Error& error) { extend(refusals_, kLastingRefusal, error); }
   // The same for the renewal of a lease. Reported at once, because no caller gets the error and the lease soon ends.
   void on_refused_renewal(const Error& error) { extend(refusals_, Duration::zero(), error); }
+  // The caller has found a way around the last refusal.
+  void on_refusal_avoided() { refusals_.reset(); }
   // A quota has refused a write.
   void on_full_quota(const Error& error) { extend(refusals_, kLastingFullQuota, error); }
   // An attempt reached no member that works.

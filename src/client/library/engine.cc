@@ -40,6 +40,7 @@ Engine::Engine(Result<ClientConfig> config, Duration timeout) : process_(::getpi
     start_error_ = std::move(config).error();
     return;
   }
+  endpoints_ = config->endpoints;
   Result<os::TlsClient> tls = os::TlsClient::load_for_grpc(config->certificates);
   if (!tls) {
     start_error_ = std::move(tls).error();

@@ -122,6 +122,7 @@ class Engine {
   }
 
   Duration timeout() const { return timeout_; }
+  const std::vector<env::Address>& endpoints() const { return endpoints_; }  // empty if they are invalid
   LeaseStops& stops() { return stops_; }
 
   // ---- For client/library/engines.cc
@@ -144,6 +145,7 @@ class Engine {
 
   const pid_t process_;
   const Duration timeout_;
+  std::vector<env::Address> endpoints_;  // constant after the construction
   std::optional<Error> start_error_;
   std::atomic<bool> exiting_ = false;
   std::shared_ptr<os::LoopThread> callbacks_;  // null if the thread could not be started

@@ -12,6 +12,8 @@ namespace witan::env {
 struct Address {
   std::string host;  // a name, an IPv4 or IPv6 address without brackets; with a '/', the path of a Unix socket
   uint16_t port = 0;
+  // For a name: the IP address that a connection tries first, as long as the name has that address (shared_name.h).
+  std::string preferred{};
 
   std::string text() const;  // "host:port", "[::1]:port"
   std::string url() const { return "http://" + text(); }

@@ -1,6 +1,8 @@
 #include "foundation/http/consul_client.h"
 
+#include <algorithm>
 #include <cstdlib>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -8,10 +10,11 @@
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
+#include "foundation/env/shared_name.h"
 #include "foundation/http/blocking_exchange.h"
 #include "foundation/http/consul_error.h"
-#include "foundation/os/name_service.h"
 #include "foundation/os/network.h"
+#include "foundation/wire/consul_refusal.h"
 #include "foundation/wire/json.h"
 #include "foundation/wire/url.h"
 
@@ -28,27 +31,96 @@ Result<bool> check_size(std::string_view /*piece*/, const wire::Http1Answer& ans
   return false;
 }
 
-// Only a request that was not sent goes to the next server, so that no write is applied twice.
-Result<wire::Http1Answer> send_to_any(const ConsulClient& client, wire::Http1Call call, Duration timeout) {
-  std::string errors;
-  std::vector<env::Address> servers = client.servers;
-  if (servers.size() == 1) servers.resize(os::attempts_for(servers.front()), client.servers.front());
-  for (const env::Address& server : servers) {
-    call.url.authority = server.text();
-    const Blob request(TRY(wire::encode_http1_call(call)));
-    const Duration connect_timeout = &server == &servers.back() ? client.timeout : kFailoverTimeout;
-    os::Network network;
-    os::Loop loop("consul");
-    const auto connect = [&](auto done) {
-      client.tls.connect(network, loop, server, connect_timeout, std::move(done));
+struct ConsulTimeouts {
+  Duration connection;
+  Duration answer;
+};
+
+// Afterwards, `server` prefers the machine that has taken the connection. Errors: those of Exchange.
+Result<wire::Http1Answer> send_to(const ConsulClient& client, env::Address& server, wire::Http1Call& call,
+                                  ConsulTimeouts timeouts) {
+  call.url.authority = server.text();
+  const Blob request(TRY(wire::encode_http1_call(call)));
+  os::Network network;
+  os::Loop loop("consul");
+  const auto connect = [&](env::Dialer::Done done) {
+    auto on_connected = [&server, done = std::move(done)](Result<std::unique_ptr<env::Connection>> made) mutable {
+      if (made) server = env::at_same_machine(server, (*made)->peer());
+      done(std::move(made));
     };
-    Result<wire::Http1Answer> answer =
-        run_exchange(loop, {.request = request, .timeout = timeout, .has_enough = check_size}, client.stop, connect);
+    client.tls.connect(network, loop, server, timeouts.connection, std::move(on_connected));
+  };
+  return run_exchange(loop, {.request = request, .timeout = timeouts.answer, .has_enough = check_size}, client.stop,
+                      connect);
+}
+
+// Only a request that was not sent goes to the next server, so that no write is applied twice.
+Result<wire::Http1Answer> send_to_any(const ConsulClient& client, wire::Http1Call& call, Duration timeout) {
+  std::string errors;
+  const size_t attempts = env::attempts_for(client.servers);
+  for (size_t attempt = 0; attempt < attempts; ++attempt) {
+    env::Address server = client.servers[attempt % client.servers.size()];
+    const Duration connect_timeout = attempt + 1 == attempts ? client.timeout : kFailoverTimeout;
+    Result<wire::Http1Answer> answer = send_to(client, server, call, {connect_timeout, timeout});
     if (answer) return answer;
-    if (errors != answer.error().message) errors += (errors.empty() ? "" : "; ") + answer.error().message;
+    if (!errors.contains(answer.error().message)) errors += (errors.empty() ? "" : "; ") + answer.error().message;
     if (answer.error().code != Code::Unavailable) break;
   }
   return fail(Code::Unknown, errors);
+}
+
+// The question comes before the request, because a write to a member that hangs would have an unknown outcome, and
+// because a member without a leader keeps a request for seconds. The route needs no token.
+std::optional<env::Address> find_server_with_leader(const ConsulClient& client) {
+  wire::Http1Call question{.method = "GET", .url = {.target = "/v1/status/leader"}};
+  const Duration timeout = std::min(client.timeout, kFailoverTimeout);
+  for (size_t attempt = 0; attempt < env::attempts_for(client.servers); ++attempt) {
+    env::Address server = client.servers[attempt % client.servers.size()];
+    const Result<wire::Http1Answer> answer = send_to(client, server, question, {timeout, timeout});
+    if (answer && answer->status < 500 && !answer->body.starts_with(R"("")")) return server;
+  }
+  return std::nullopt;
+}
+
+// True for a request such as `consul leave`, which must not go to a healthy server in place of the named one.
+bool is_about_the_server(std::string_view target) {
+  constexpr std::string_view kRoutes[] = {"/v1/agent/leave",  "/v1/agent/reload", "/v1/agent/maintenance",
+                                          "/v1/agent/token/", "/v1/agent/join/",  "/v1/agent/self"};
+  return std::ranges::any_of(kRoutes, [&](std::string_view route) { return target.starts_with(route); });
+}
+
+bool is_certainly_not_applied(const Result<wire::Http1Answer>& answer) {
+  if (!answer) return answer.error().code == Code::Unavailable;
+  return !answer->header(wire::kNotAppliedHeader).empty() || wire::is_unconfirmed_refusal(*answer);
+}
+
+// Sends the request to `server`, and keeps that server for later requests unless it fails or has lost its leader.
+Result<wire::Http1Answer> send_and_judge(const ConsulClient& client, env::Address server, wire::Http1Call& call,
+                                         Duration timeout) {
+  Result<wire::Http1Answer> answer = send_to(client, server, call, {kFailoverTimeout, timeout});
+  const bool is_good = answer && answer->status < 500 && !is_certainly_not_applied(answer) &&
+                       answer->header("x-consul-knownleader") != "false";
+  client.chosen->set(is_good ? std::optional(server) : std::nullopt);
+  return answer;
+}
+
+Result<wire::Http1Answer> send_to_cluster(const ConsulClient& client, wire::Http1Call call, Duration timeout) {
+  const bool has_choice = env::attempts_for(client.servers) > 1 && !is_about_the_server(call.url.target);
+  if (!has_choice || client.stale) return send_to_any(client, call, timeout);
+  std::optional<env::Address> server = client.chosen->get();
+  // A copy of the client may have other servers.
+  if (!server || std::ranges::count(client.servers, server->text(), &env::Address::text) == 0) {
+    server = find_server_with_leader(client);
+  }
+  if (!server) return send_to_any(client, call, timeout);
+  Result<wire::Http1Answer> answer = send_and_judge(client, *server, call, timeout);
+  if (is_certainly_not_applied(answer)) {
+    server = find_server_with_leader(client);
+    if (server) answer = send_and_judge(client, *server, call, timeout);
+  }
+  if (answer) return answer;
+  if (is_certainly_not_applied(answer)) return send_to_any(client, call, timeout);
+  return fail(Code::Unknown, answer.error().message);
 }
 
 }  // namespace
@@ -71,7 +143,7 @@ Result<ConsulAnswer> ConsulClient::call(std::string_view method, ConsulUrl url, 
   if (stale) url.with("stale");
   wire::Http1Call request{.method = std::string(method), .url = {.target = url.text()}, .body = std::string(body)};
   if (!token.empty()) request.set_default("X-Consul-Token", token);
-  wire::Http1Answer received = TRY(send_to_any(*this, std::move(request), timeout + url.wait()));
+  wire::Http1Answer received = TRY(send_to_cluster(*this, std::move(request), timeout + url.wait()));
   const uint64_t index = std::strtoull(std::string(received.header("x-consul-index")).c_str(), nullptr, 10);
   ConsulAnswer answer{.status = received.status, .index = index, .body = std::move(received.body)};
   answer.is_filtered = received.header("x-consul-results-filtered-by-acls") == "true";

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <stop_token>
 #include <string>
 #include <string_view>
@@ -11,6 +12,7 @@
 #include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "foundation/env/address.h"
+#include "foundation/http/chosen_server.h"
 #include "foundation/os/tls_client.h"
 
 namespace witan::http {
@@ -55,13 +57,16 @@ class ConsulUrl {
 };
 
 struct ConsulClient {
-  std::vector<env::Address> servers;  // each request goes to the first one that accepts the connection
+  // Requests go to the first server that has a leader, until that server fails; or else to the first server that
+  // accepts the connection. A name stands for all its addresses.
+  std::vector<env::Address> servers;
   std::string datacenter;
   std::string token;
   bool stale = false;
   Duration timeout = seconds(60);  // of one request, after the wait of a blocking query
   std::stop_token stop;            // cancels a request
   os::TlsClient tls{};
+  std::shared_ptr<ChosenServer> chosen = std::make_shared<ChosenServer>();
 
   // Errors: NotFound for status 404, except in a read of KV entries; Refused for other statuses than 200; Unknown
   // without a complete answer. An answer above 1 GiB is an error.

@@ -19,6 +19,7 @@ class Connection final : private env::ConnectionHandler {
 
   // False after the server has closed the connection, or has sent bytes without a request.
   bool is_reusable() const { return is_reusable_; }
+  const env::PeerInfo& peer() const { return stream_->peer(); }
 
  private:
   friend class Exchange;

@@ -107,6 +107,14 @@ std::string own_address_towards(const std::string& host) {
   return {};
 }
 
+std::string own_address_towards_any(const std::vector<env::Address>& servers) {
+  for (const env::Address& server : servers) {
+    std::string own = own_address_towards(server.host);
+    if (!own.empty()) return own;
+  }
+  return {};
+}
+
 bool takes_connections(const env::Address& address, Duration timeout) {
   const addrinfo hints{.ai_socktype = SOCK_STREAM};
   addrinfo* first = nullptr;

@@ -12,12 +12,6 @@ namespace witan::os {
 // The loops must be os::Loop.
 std::unique_ptr<env::NameService> make_name_service();
 
-// The connections that a client should try before it gives `address` up. Each connection to a name begins at its next
-// address, and a cluster of five works with two members that hang.
-inline size_t attempts_for(const env::Address& address) {
-  return env::is_ip_address(address.host) || address.is_localhost() ? 1 : 3;
-}
-
 // The further functions block for DNS, and return nothing after a failure.
 std::vector<std::string> addresses_of_host(const std::string& host);
 // Also looks into /etc/hosts.
@@ -27,6 +21,8 @@ std::vector<std::string> names_of_address(const std::string& address);
 // Returns the address from which this machine would reach `host`, unless that is a loopback address. Sends no packet
 // to the host.
 std::string own_address_towards(const std::string& host);
+// The same for the first of `servers` to which there is such a route.
+std::string own_address_towards_any(const std::vector<env::Address>& servers);
 // Whether a connection of TCP to one of the host's addresses succeeds within `timeout`. Closes the connection at once.
 bool takes_connections(const env::Address& address, Duration timeout);
 

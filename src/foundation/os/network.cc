@@ -36,6 +36,8 @@ Loop& os_loop_of(env::Loop& loop) {
 
 // RFC 8305, 5: the head start of one address over the next, so that a dead machine does not use up the timeout.
 constexpr Duration kAddressHeadStart = milliseconds(250);
+// Longer than a round trip to a distant datacenter, and than the repetition of one lost packet.
+constexpr Duration kPreferredHeadStart = milliseconds(1200);
 
 // State of one call of connect(), owned by its timers and by the pending operations of its sockets.
 struct Attempt {
@@ -59,6 +61,7 @@ struct Attempt {
   bool found = false;              // the host's addresses are known, and connecting has begun
   env::TimerId timer = 0;
   env::TimerId head_start = 0;
+  Duration next_head_start = kAddressHeadStart;
 };
 using AttemptRef = std::shared_ptr<Attempt>;
 
@@ -83,7 +86,8 @@ void try_next_address(const AttemptRef& attempt) {
   attempt->untried.pop_front();
   loop.cancel(std::exchange(attempt->head_start, 0));
   if (attempt->untried.empty()) return;
-  attempt->head_start = loop.call_at(loop.now() + kAddressHeadStart, [attempt] {
+  const Duration head_start = std::exchange(attempt->next_head_start, kAddressHeadStart);
+  attempt->head_start = loop.call_at(loop.now() + head_start, [attempt] {
     attempt->head_start = 0;
     try_next_address(attempt);
   });
@@ -106,7 +110,12 @@ void take_turns(Addresses& addresses, const env::Address& name) {
 
 void connect_to(const AttemptRef& attempt, Addresses addresses) {
   if (std::exchange(attempt->found, true)) return;
-  if (addresses.size() > 1) take_turns(addresses, attempt->address);
+  if (const auto preferred = std::ranges::find(addresses, attempt->address.preferred); preferred != addresses.end()) {
+    std::ranges::rotate(addresses, preferred);
+    attempt->next_head_start = kPreferredHeadStart;
+  } else if (addresses.size() > 1) {
+    take_turns(addresses, attempt->address);
+  }
   for (const std::string& text : addresses) {
     error_code wrong;
     const auto address = asio::ip::make_address(text, wrong);

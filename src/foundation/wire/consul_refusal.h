@@ -1,4 +1,4 @@
-// Status 403 of Consul's API, for the programs that keep answers, rights or certificates.
+// Refusals of Consul's API, for the programs that try other servers, or keep answers, rights or certificates.
 #pragma once
 
 #include <string_view>
@@ -6,6 +6,9 @@
 #include "foundation/wire/http1_client.h"
 
 namespace witan::wire {
+
+// Marks an error after which the request was certainly not applied, and may succeed at another member.
+inline constexpr std::string_view kNotAppliedHeader = "x-witan-not-applied";
 
 // Marks the refusal of a server that may be behind, because no leader has confirmed its tokens and rights.
 inline constexpr std::string_view kUnconfirmedHeader = "x-witan-unconfirmed";

@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "foundation/os/name_service.h"
+#include "foundation/env/shared_name.h"
 #include "foundation/proto/etcd/rpc.pb.h"
 #include "program/cli/status.h"
 #include "services/status/links.h"
@@ -120,6 +120,21 @@ std::vector<Answer> query_round(const ClusterQuery& query, const std::vector<env
   return out;
 }
 
+// A round asks all endpoints at once, but only one machine of each name.
+size_t rounds_for(const std::vector<env::Address>& endpoints) {
+  return env::attempts_for(endpoints) - endpoints.size() + 1;
+}
+
+// Repeats the round until a member answers.
+std::vector<Answer> query_endpoints(const ClusterQuery& query) {
+  const auto is_of_member = [](const Answer& answer) { return answer.cluster_id != 0; };
+  std::vector<Answer> answers;
+  for (size_t round = 0; round < rounds_for(query.endpoints) && std::ranges::none_of(answers, is_of_member); ++round) {
+    answers = query_round(query, query.endpoints);
+  }
+  return answers;
+}
+
 bool listens_at(const etcdserverpb::Member& member, std::string_view address) {
   return std::ranges::any_of(member.clienturls(), [&](const std::string& url) {
     const auto parsed = parse_client_url(url);
@@ -206,7 +221,12 @@ Result<std::string> token_for_status(const std::vector<env::Address>& endpoints,
   SystemSender sender(tls);
   const ServerRequest request =
       ClusterQuery{sender, endpoints}.call("/etcdserverpb.Auth/Authenticate", login.SerializeAsString());
-  for (const ServerReply& reply : sender.send(endpoints, {request}, kRoundTimeout)) {
+  const auto is_answered = [](const ServerReply& reply) { return reply.error.empty(); };
+  std::vector<ServerReply> replies;
+  for (size_t round = 0; round < rounds_for(endpoints) && std::ranges::none_of(replies, is_answered); ++round) {
+    replies = sender.send(endpoints, {request}, kRoundTimeout);
+  }
+  for (const ServerReply& reply : replies) {
     if (reply.answers.empty() || !reply.answers.front().closed) continue;
     const wire::GrpcAnswer& answer = reply.answers.front();
     if (answer.status() == wire::GrpcStatus::InvalidArgument) return fail(Code::Invalid, answer.message());
@@ -220,12 +240,7 @@ Result<std::string> token_for_status(const std::vector<env::Address>& endpoints,
 ClusterStatus query_cluster(const std::vector<env::Address>& endpoints, const os::TlsClient& tls,
                             const std::string& token) {
   SystemSender sender(tls);
-  ClusterStatus cluster = ClusterQuery{sender, endpoints, token}.settled();
-  const size_t attempts = endpoints.size() == 1 ? os::attempts_for(endpoints.front()) : 1;
-  for (size_t attempt = 1; cluster.id == 0 && attempt < attempts; ++attempt) {
-    cluster = ClusterQuery{sender, endpoints, token}.settled();
-  }
-  return cluster;
+  return ClusterQuery{sender, endpoints, token}.settled();
 }
 
 ServerRequest ClusterQuery::call(std::string path, std::string message) const {
@@ -251,7 +266,7 @@ ClusterStatus ClusterQuery::settled() const {
 }
 
 ClusterStatus ClusterQuery::once() const {
-  std::vector<Answer> answers = query_round(*this, endpoints);
+  std::vector<Answer> answers = query_endpoints(*this);
   const auto with_members = std::ranges::find_if(answers, [](const Answer& answer) { return !answer.members.empty(); });
   if (with_members == answers.end()) return status_of_endpoints(std::move(answers));
   ClusterStatus out;

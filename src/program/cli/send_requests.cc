@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "foundation/env/shared_name.h"
 #include "foundation/env/tls_rejection.h"
 #include "foundation/os/boot_time.h"
 #include "foundation/os/loop.h"
@@ -120,9 +121,21 @@ std::vector<ServerReply> SystemSender::send(const std::vector<env::Address>& ser
   os::Network network;
   os::Loop loop("requests");
   const auto connect = [&](const env::Address& server, RequestLoop::Connected done) {
-    tls_.connect(network, loop, server, timeout, std::move(done));
+    env::Address& machine = machines_.try_emplace(server.text(), server).first->second;
+    tls_.connect(network, loop, machine, timeout, [&machine, done = std::move(done)](auto made) mutable {
+      if (made) machine = env::at_same_machine(machine, (*made)->peer());
+      done(std::move(made));
+    });
   };
-  return send_requests({loop, connect, [&] { loop.run(); }, [&] { loop.stop(); }}, servers, requests, timeout);
+  std::vector<ServerReply> replies =
+      send_requests({loop, connect, [&] { loop.run(); }, [&] { loop.stop(); }}, servers, requests, timeout);
+  for (size_t i = 0; i < replies.size(); ++i) {
+    const ServerReply& reply = replies[i];
+    const bool is_served =
+        reply.error.empty() && !reply.answers.empty() && reply.answers.front().status() == wire::GrpcStatus::Ok;
+    if (!is_served) machines_.erase(servers[i].text());
+  }
+  return replies;
 }
 
 Instant SystemSender::now() const { return os::boot_now(); }

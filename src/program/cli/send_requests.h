@@ -1,6 +1,7 @@
 // RequestSender: sends a few requests to several servers of the etcd API and waits for the answers.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -41,6 +42,8 @@ class RequestSender {
   virtual void pause(Duration span) = 0;
 };
 
+// Requests to a name go to the same machine as long as that machine serves them, so that the address in the status of a
+// member leads to that member again.
 class SystemSender final : public RequestSender {
  public:
   explicit SystemSender(os::TlsClient tls) : tls_(std::move(tls)) {}
@@ -52,6 +55,7 @@ class SystemSender final : public RequestSender {
 
  private:
   os::TlsClient tls_;
+  std::map<std::string, env::Address> machines_;  // by the text of the address
 };
 
 // A loop for one call of send_requests(). The loop must run no task after that call.

@@ -71,6 +71,7 @@ api::etcd::Options etcd_options(const config::Config& config) {
   out.max_txn_operations = config.etcd.max_txn_operations;
   out.gateway = config.etcd.gateway;
   out.peers_use_https = config.tls.peers.is_on();
+  out.lasting_names = config.cluster.names_for_etcd_clients;
   out.election_timeout = config.election;
   out.progress_interval = config.progress_interval;
   if (config.etcd.is_command) out.foreign_snapshots = migrate::etcd::wrap_state;

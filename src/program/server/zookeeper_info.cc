@@ -45,6 +45,7 @@ api::zookeeper::Options zookeeper_options(const config::Config& config) {
   out.max_packet = static_cast<uint32_t>(config.zookeeper.max_packet);
   out.read_only = config.zookeeper.read_only;
   out.reconfig = config.zookeeper.reconfig;
+  out.hides_client_ips = config.cluster.hides_zookeeper_ips;
   out.read_only_after = 2 * config.election;
   return out;
 }

@@ -14,6 +14,7 @@
 #include <fmt/format.h>
 
 #include "foundation/base/text.h"
+#include "foundation/env/shared_name.h"
 
 namespace witan::config {
 namespace {
@@ -61,6 +62,12 @@ Parsed<void> set_hold_at_start(Config& config, std::string_view text) {
   return {};
 }
 
+Parsed<void> set_restore_founders(Config& config, std::string_view text) {
+  config.cluster.restore_founders = parse_member_names(text).value_or(std::set<std::string>());
+  if (config.cluster.restore_founders.empty()) return std::unexpected("expected names of servers, separated by commas");
+  return {};
+}
+
 constexpr Setting kClusterSettings[] = {
     {"cluster", "FILE",
      "file of witan init: the member then founds or joins a secured cluster by itself, named after its host, on all "
@@ -91,7 +98,8 @@ constexpr Setting kClusterSettings[] = {
      "none)",
      set_recovery},
     {"restore-from", "PATH",
-     "with --cluster: a founding starts from this backup or archive, also s3:// (default: none)",
+     "with --cluster: a founding starts from this backup or archive (also s3://), snapshot of etcd, or dataDir of "
+     "ZooKeeper (default: none)",
      set_cluster_text<&ClusterConfig::restore_from>},
     {"restore-to", "REVISION|TIME", "the moment in that archive (default: the newest one)",
      set_cluster_text<&ClusterConfig::restore_to>},
@@ -99,6 +107,10 @@ constexpr Setting kClusterSettings[] = {
      set_cluster_text<&ClusterConfig::restore_history>},
     {"restore-key-file", "FILE", "the key of that archive (default: none)",
      set_cluster_text<&ClusterConfig::restore_key_file>},
+    {"restore-log-dir", "PATH", "dataLogDir, if --restore-from is a dataDir of ZooKeeper (default: none)",
+     set_cluster_text<&ClusterConfig::restore_log_dir>},
+    {"restore-founders", "NAMES", "the servers that restore (default: the founders in the cluster file)",
+     set_restore_founders},
     {"hold-writes", "DURATION",
      "how long --recover and --restore-from hold writes before they end all sessions (default: 1m to 5m, by the TTLs)",
      set_hold_at_start},
@@ -111,6 +123,24 @@ std::optional<env::Address> advertised_address(const std::optional<env::Address>
                                                bool is_explicit) {
   if (!listen || (!listen->is_wildcard() && !is_explicit)) return std::nullopt;
   return env::Address{host, listen->port};
+}
+
+// An IP address may end with a restart of its member, but the names among the seeds last. A port keeps an address that
+// the operator has advertised for it. Requires that the advertised addresses and the certificate have no defaults yet.
+void prefer_lasting_addresses(Config& config) {
+  ClusterConfig& cluster = config.cluster;
+  std::set<std::string> names;
+  for (const env::Address& seed : cluster.file->seeds) {
+    if (env::may_name_several(seed)) names.insert(seed.host);
+  }
+  cluster.hides_zookeeper_ips = !names.empty() && !config.zookeeper.advertise;
+  // The seeds lead to the host of the peer port, and the certificate of an adopted cluster may lack their names.
+  const env::Address etcd = config.etcd_listen.value_or(env::Address());
+  const bool is_at_seeds = etcd.is_wildcard() || etcd.host == config.peer_listen->host;
+  const bool is_certified = cluster.file->founders != 0 || config.tls.clients.files.certificate.empty();
+  if (is_at_seeds && is_certified && config.etcd_advertise.empty()) {
+    cluster.names_for_etcd_clients.assign(names.begin(), names.end());
+  }
 }
 
 // Chooses one host for all ports that have no advertised address yet: --cluster-advertise, or else the host of the peer
@@ -236,6 +266,7 @@ Result<> complete_from_cluster_file(Config& config, const ConfigSources& sources
         "the keys of --cluster-key-file stay valid after a change of the cluster file: remove that setting");
   }
   config.cluster_key = absl::StrJoin(file.keys, "\n");
+  prefer_lasting_addresses(config);
   TRY(set_advertised_addresses(config, sources));
   if (config.cluster.tls.value_or(file.founders != 0)) secure_client_ports(config, sources);
   return {};
@@ -248,6 +279,9 @@ Result<> check_cluster_settings(Config& config) {
   if (cluster.restore_from.empty() &&
       !(cluster.restore_to + cluster.restore_history + cluster.restore_key_file).empty()) {
     return fail(Code::Invalid, "--restore-to, --restore-history and --restore-key-file need --restore-from");
+  }
+  if (cluster.restore_from.empty() && (!cluster.restore_log_dir.empty() || !cluster.restore_founders.empty())) {
+    return fail(Code::Invalid, "--restore-log-dir and --restore-founders need --restore-from");
   }
   const bool changes_members =
       !cluster.members_file.empty() || !cluster.survivor.empty() || !cluster.restore_from.empty() || !cluster.may_found;

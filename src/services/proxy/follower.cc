@@ -6,6 +6,7 @@
 
 #include "foundation/base/planted.h"
 #include "foundation/base/printable.h"
+#include "foundation/env/shared_name.h"
 #include "foundation/env/tls_rejection.h"
 #include "foundation/wire/consul_refusal.h"
 #include "foundation/wire/url.h"
@@ -37,7 +38,7 @@ Follower::Follower(Context& context, std::string target, std::string subject, Ha
 }
 
 void Follower::ask() {
-  const env::Address& server = context_.servers[server_];
+  const env::Address server = machine_.value_or(context_.servers[server_]);
   std::string target = target_ + (is_refused_ ? "consistent" : "stale");
   if (!position_.empty()) target += fmt::format("&{}&wait={}s", position_, kWait / seconds(1));
   wire::Http1Call call{.method = "GET", .url = {.authority = server.text(), .target = std::move(target)}};
@@ -53,6 +54,8 @@ void Follower::ask() {
 }
 
 void Follower::on_answer(const Result<wire::Http1Answer>& answer) {
+  if (answer && exchange_)
+    machine_ = env::at_same_machine(context_.servers[server_], exchange_->take_connection()->peer());
   exchange_.reset();
   if (!answer) return finish(fail(Code::Unavailable, answer.error().message));
   if (wire::is_final_refusal(*answer) && !planted(Bug::ProxyTakesRefusalForOutage)) return refuse(*answer);
@@ -76,7 +79,7 @@ Result<> Follower::take(const wire::Http1Answer& answer) {
   position_ = hash.empty() ? "index=" + wire::url_encode(index) : "hash=" + wire::url_encode(hash);
   if (handlers_.polls || (hash.empty() && index.empty())) position_.clear();
   // A member without a leader may be cut off from newer data.
-  if (answer.header("x-consul-knownleader") == "false") server_ = (server_ + 1) % context_.servers.size();
+  if (answer.header("x-consul-knownleader") == "false") change_server();
   return {};
 }
 
@@ -96,11 +99,16 @@ void Follower::finish(const Result<>& result) {
     context_.log.warn("{}; trying again", error.message);
     problem_ = error.message;
   }
-  server_ = (server_ + 1) % context_.servers.size();
+  change_server();
   ++failures_;
-  const bool is_new_round = failures_ % context_.servers.size() == 0;
+  const bool is_new_round = failures_ % env::attempts_for(context_.servers) == 0;
   timer_.start(is_new_round ? milliseconds(context_.rng.between(250, 750)) : kLeastInterval, [this] { ask(); });
   if (handlers_.on_failure) handlers_.on_failure(error);
+}
+
+void Follower::change_server() {
+  server_ = (server_ + 1) % context_.servers.size();
+  machine_.reset();
 }
 
 }  // namespace witan::proxy

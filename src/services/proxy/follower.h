@@ -40,16 +40,18 @@ class Follower {
   void refuse(const wire::Http1Answer& answer);
   // Schedules the next query; after an error, at the next server.
   void finish(const Result<>& result);
+  void change_server();
 
   Context& context_;
   const std::string target_;
   const std::string subject_;
   Handlers handlers_;
-  size_t server_ = 0;     // index in Context::servers
-  std::string position_;  // the parameter that makes the request block; empty: none
-  bool is_refused_;       // from a final refusal to the next answer
-  size_t failures_ = 0;   // in a row
-  std::string problem_;   // the last one that was logged
+  size_t server_ = 0;                    // index in Context::servers
+  std::optional<env::Address> machine_;  // that server with the machine that has answered, for a name of several
+  std::string position_;                 // the parameter that makes the request block; empty: none
+  bool is_refused_;                      // from a final refusal to the next answer
+  size_t failures_ = 0;                  // in a row
+  std::string problem_;                  // the last one that was logged
   std::optional<http::Exchange> exchange_;
   env::Timer timer_;
 };

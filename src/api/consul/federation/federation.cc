@@ -10,7 +10,9 @@
 #include "api/consul/link/protocol.h"
 #include "api/consul/members/leader.h"
 #include "api/consul/members/member_monitor.h"
+#include "core/serving/access/access_control.h"
 #include "foundation/base/printable.h"
+#include "foundation/env/shared_name.h"
 
 namespace witan::api::consul {
 namespace {
@@ -31,6 +33,9 @@ struct Federation::Server {
   bool in_pool() const { return origin != Origin::Named; }
   // A server is also tried before its first answer, so that a member forwards from its start.
   bool is_usable() const { return contact.problem.empty() || !greeted; }
+  // A name of --federate may stand for all members. The pool learns the address of each member instead.
+  size_t machines() const { return in_pool() ? 1 : env::attempts_for(contact.address); }
+  bool has_untried_machine() const { return passed_machines + 1 < machines(); }
 
   const uint64_t number;
   const Origin origin;
@@ -39,6 +44,7 @@ struct Federation::Server {
   Contact contact;
   Instant heard;  // or added
   bool greeted = false;
+  size_t passed_machines = 0;  // since the last answer of a member with a leader
   std::shared_ptr<MemberClient> client;
   std::unique_ptr<env::Operation> greeting;  // null unless a greeting is in progress
 };
@@ -55,20 +61,22 @@ class Federation::Pending final : public env::Operation {
   ~Pending() override { owner_.pending_.erase(id_); }
 
   // A server that misses a greeting may never answer, so the request does not wait for its own timeout.
-  void on_lost(const Server& server) {
+  void on_lost(const Server& server, const std::string& problem) {
     if (!operation_ || client_ != server.client) return;
-    timer_.start({}, [this, problem = server.contact.problem] { on_answer(fail(Code::Unknown, problem)); });
+    timer_.start({}, [this, problem] { on_answer(fail(Code::Unknown, problem)); });
   }
 
  private:
-  // Sends the request to the best server that has not had it. Without such a server, gives up in the next turn.
+  // Sends the request to the best server that has not had it, or whose name may have further machines. Without such a
+  // server, gives up in the next turn.
   void try_next() {
-    const auto rank = [](const Server& one) {
-      return std::tuple(!one.contact.problem.empty(), !one.contact.has_leader, one.contact.round_trip);
+    const auto rank = [this](const Server& one) {
+      return std::tuple(tried_.count(one.number), !one.contact.problem.empty(), !one.contact.has_leader,
+                        one.contact.round_trip);
     };
     const Server* best = nullptr;
     for (const Server& server : owner_.servers_) {
-      if (server.datacenter != call_.datacenter || tried_.contains(server.number)) continue;
+      if (server.datacenter != call_.datacenter || tried_.count(server.number) >= server.machines()) continue;
       if (!server.is_usable() && problem_.empty()) problem_ = server.contact.problem;
       if (server.is_usable() && (best == nullptr || rank(server) < rank(*best))) best = &server;
     }
@@ -113,7 +121,7 @@ class Federation::Pending final : public env::Operation {
   const Instant begun_ = owner_.context_.loop.now();
   Call call_;
   MemberClient::Done done_;
-  std::set<uint64_t> tried_;  // numbers of servers
+  std::multiset<uint64_t> tried_;  // the number of the server of each attempt
   std::string problem_;
   std::shared_ptr<MemberClient> client_;  // of the last attempt
   std::unique_ptr<env::Operation> operation_;
@@ -139,8 +147,7 @@ void Federation::add(Origin origin, const Links::Seed& seed) {
   const Contact contact{.address = seed.address, .problem = seed.address.text() + " has not answered yet"};
   Server& server =
       servers_.emplace_back(++last_server_, origin, *seed.network, seed.datacenter, contact, context_.loop.now());
-  server.client = std::make_shared<MemberClient>(context_.loop, server.network, seed.address,
-                                                 context_.live.view().options().memory);
+  replace_client(server);
 }
 
 void Federation::learn(const Greeting& greeting) {
@@ -218,7 +225,10 @@ Result<Greeting> Federation::read_answer(const Server& server, const Result<wire
 void Federation::on_greeted(Server& server, Instant sent, const Result<wire::Http1Answer>& answer) {
   server.greeting.reset();
   const Result<Greeting> greeting = read_answer(server, answer);
-  if (!greeting) return lose(server, greeting.error().message);
+  if (!greeting) {
+    for (const auto& [id, pending] : pending_) pending->on_lost(server, greeting.error().message);
+    return server.has_untried_machine() ? greet_next_machine(server) : lose(server, greeting.error().message);
+  }
   server.greeted = true;
   server.heard = context_.loop.now();
   server.datacenter = greeting->datacenter;
@@ -236,9 +246,23 @@ void Federation::on_greeted(Server& server, Instant sent, const Result<wire::Htt
   contact.id = greeting->id;
   contact.has_leader = greeting->has_leader;
   if (server.in_pool()) learn(*greeting);
+  if (contact.has_leader) {
+    server.passed_machines = 0;
+  } else if (server.has_untried_machine()) {
+    greet_next_machine(server);
+  } else if (server.machines() > 1) {
+    replace_client(server);  // for the greeting of the next tick
+  }
 }
 
-// The idle connections are dropped with the client, because they may be broken without a sign.
+// The server stays usable meanwhile, but requests prefer other servers.
+void Federation::greet_next_machine(Server& server) {
+  ++server.passed_machines;
+  server.contact.has_leader = false;
+  replace_client(server);
+  greet(server);
+}
+
 void Federation::lose(Server& server, const std::string& problem) {
   const bool is_news = server.is_usable();
   server.greeted = true;
@@ -248,7 +272,10 @@ void Federation::lose(Server& server, const std::string& problem) {
                       server.datacenter.empty() ? "another datacenter" : "the datacenter " + server.datacenter,
                       problem);
   }
-  for (const auto& [id, pending] : pending_) pending->on_lost(server);
+  replace_client(server);
+}
+
+void Federation::replace_client(Server& server) {
   server.client = std::make_shared<MemberClient>(context_.loop, server.network, server.contact.address,
                                                  context_.live.view().options().memory);
 }
@@ -257,17 +284,20 @@ void Federation::lose(Server& server, const std::string& problem) {
 
 Result<> Federation::check_link(const env::PeerInfo& peer) const {
   const bool is_near = env::Address{wire::host_of_authority(peer.remote)}.is_loopback();
-  if ((is_near && !peer.is_guest) || links_.trusts_everybody || peer.alpn == kPeerProtocol || !peer.identities.empty())
-    return {};
-  return fail(Code::Refused, fmt::format("{}: a link from another machine needs a client certificate; give the members "
-                                         "of both datacenters --cert-file, --key-file and --trusted-ca-file",
-                                         discovery::kDenied));
+  const bool is_certified = !peer.identities.empty() && !has_issued_certificate(peer);
+  if ((is_near && !peer.is_guest) || links_.trusts_everybody || peer.alpn == kPeerProtocol || is_certified) return {};
+  return fail(
+      Code::Refused,
+      fmt::format("{}: a link from another machine needs a client certificate; give the members "
+                  "of both datacenters --link-ca-file, and without a cluster file also --cert-file and --key-file",
+                  discovery::kDenied));
 }
 
 // A client's certificate must not add servers, because they would get the tokens of forwarded requests.
 Greeting Federation::answer(const Greeting& greeting, const env::PeerInfo& peer) {
   const std::string name = fmt::format("server.{}.{}", greeting.datacenter, context_.live.view().options().dns.domain);
-  const bool is_server = peer.alpn == kPeerProtocol || std::ranges::count(peer.identities, name) > 0;
+  const bool is_server =
+      peer.alpn == kPeerProtocol || (std::ranges::count(peer.identities, name) > 0 && !has_issued_certificate(peer));
   if (is_server) learn(greeting);
   return own_greeting(is_server);
 }

@@ -89,7 +89,11 @@ class Federation {
   void on_greeted(Server& server, Instant sent, const Result<wire::Http1Answer>& answer);
   // The error tells an operator why the link does not work.
   Result<Greeting> read_answer(const Server& server, const Result<wire::Http1Answer>& answer) const;
-  // Marks the server as unusable until its next answer, and ends the requests at the server.
+  // Requires Server::has_untried_machine().
+  void greet_next_machine(Server& server);
+  // Drops the idle connections, which may be broken without a sign. A name then leads to its next machine.
+  void replace_client(Server& server);
+  // Marks the server as unusable until its next answer.
   void lose(Server& server, const std::string& problem);
 
   Context& context_;

@@ -36,6 +36,7 @@ enum class Fault : uint8_t {
   LoseResponse,  // the connection breaks after the request was executed
   Late,          // the connection breaks, and the request is executed FakeEtcd::kLate later; a watch is only late
   NoLeader,      // not executed; the server says so
+  CutOff,        // NoLeader if the call demands a leader, and otherwise Silence
   TimedOut,      // executed, but the server says "request timed out"
   Silence,       // not executed; no response
   Slow,          // executed after 100 ms if the connection is still open; later requests overtake it

@@ -10,6 +10,7 @@
 
 #include "foundation/env/address.h"
 #include "foundation/os/interfaces.h"
+#include "foundation/os/name_service.h"
 
 namespace witan {
 namespace library {
@@ -26,7 +27,8 @@ Result<> check_service_options(const MessengerOptions& options) {
   return {};
 }
 
-Result<env::Address> advertised_address(const std::string& advertise, env::Address local) {
+Result<env::Address> advertised_address(const std::string& advertise, env::Address local,
+                                        const std::vector<env::Address>& cluster) {
   if (advertise.find('\n') != std::string::npos) return fail(Code::Invalid, "an address has no line feed");
   if (!advertise.empty()) {
     const bool has_port = advertise.find(':') != std::string::npos && !advertise.ends_with(']');
@@ -35,6 +37,9 @@ Result<env::Address> advertised_address(const std::string& advertise, env::Addre
   if (!local.is_wildcard()) return local;
   const std::vector<std::string> hosts = os::interface_addresses();
   if (hosts.size() == 1) return env::Address{.host = hosts[0], .port = local.port};
+  std::string routed = os::own_address_towards_any(cluster);
+  const bool is_served = local.host == "::" || !routed.contains(':');  // 0.0.0.0 takes no IPv6
+  if (!routed.empty() && is_served) return env::Address{.host = std::move(routed), .port = local.port};
   return fail(Code::Invalid, fmt::format("the member listens on all of {} addresses, and cannot tell which one others "
                                          "reach: name the address to advertise",
                                          hosts.size()));
@@ -143,7 +148,7 @@ Result<> MessengerService::listen(const MessengerOptions& options, std::shared_p
   const env::Address address = TRY(env::parse_address(options.listen));
   const std::unique_ptr<env::Network> tls = group_network(loop_, std::move(credentials));
   listener_ = TRY((tls == nullptr ? loop_ : *tls).listen(address, std::move(targets)));
-  address_ = TRY(advertised_address(options.advertise, listener_->local())).text();
+  address_ = TRY(advertised_address(options.advertise, listener_->local(), engine_->endpoints())).text();
   return {};
 }
 
