@@ -55,7 +55,8 @@ def test_members_publish_addresses_that_outlast_a_move(recommended_three, app):
         one.name: [f"https://{one.address}:2379", f"https://{recommended_three.seed}:2379"]
         for one in recommended_three.members}
     operator = recommended_three.operator  # etcdctl 3.4 sends no password when it lists the members
-    files = " ".join(f"--{flag} {operator.context}" for flag in ("cacert", "cert", "key"))
+    operator.run("witan cluster trust cluster.secret > ca.pem")
+    files = f"--cacert ca.pem --cert {operator.context} --key {operator.context}"
     table = operator.run(f"etcdctl --endpoints {operator.field('endpoints')} {files} endpoint status --cluster")
     assert all(f"{one.ID:x}" in table for one in listed)
     zookeeper = app.kazoo()
