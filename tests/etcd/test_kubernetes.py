@@ -1,10 +1,8 @@
 """A real kube-apiserver, whose data moves from Debian's etcd to three members with kubeadm's flags, and back."""
 
 import contextlib
-import http.client
 import json
 import re
-import ssl
 import subprocess
 
 import pytest
@@ -12,16 +10,14 @@ import yaml
 
 import conda_forge
 import harness
-from certificates import openssl
 from commands import witan
 from etcd_command import import_into, restore_into_etcd, witan_as_etcd
+from kube_apiserver import VERSION, KubeApiServer
 from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.etcd]
 
-VERSION = "1.34.3"
 ADDRESS = "192.0.2.1"  # kubeadm refuses a loopback address; the test replaces this one before any start
-TOKEN = "token-of-the-test"
 LISTS = ("/api/v1/configmaps", "/api/v1/secrets", "/api/v1/namespaces", "/api/v1/events", "/apis/apps/v1/deployments",
          "/apis/rbac.authorization.k8s.io/v1/clusterroles")
 
@@ -93,59 +89,19 @@ class Member(harness.Server):
         self.metrics_port.release()
 
 
-class ApiServer(harness.Server):
-    kind = "kube-apiserver"
-    members = ()
-
-    def __init__(self, programs, directory):
-        super().__init__("apiserver", directory / "apiserver")
-        self.program = programs / "kube-apiserver"
-        openssl("genrsa", "-out", self.directory / "accounts.key", "2048")
-        (self.directory / "tokens").write_text(f"{TOKEN},admin,1,system:masters\n")
-
-    def argv(self):
-        files, key = self.members[0].directory, self.directory / "accounts.key"
-        return [
-            str(self.program),
-            "--etcd-servers=" + ",".join(f"https://{member.endpoint}" for member in self.members),
-            f"--etcd-cafile={files}/etcd/ca.crt",
-            f"--etcd-certfile={files}/apiserver-etcd-client.crt",
-            f"--etcd-keyfile={files}/apiserver-etcd-client.key",
-            f"--cert-dir={self.directory}",
-            "--bind-address=127.0.0.1",
-            "--advertise-address=127.0.0.1",
-            "--endpoint-reconciler-type=none",
-            f"--secure-port={self.client_port.number}",
-            f"--token-auth-file={self.directory}/tokens",
-            f"--service-account-key-file={key}",
-            f"--service-account-signing-key-file={key}",
-            "--service-account-issuer=https://localhost",
-            "--service-cluster-ip-range=10.0.0.0/24",
-            "--authorization-mode=RBAC",
-            "--permit-address-sharing",
-        ]
-
-    def ask(self, method, path, body=None):
-        context = ssl.create_default_context(cafile=self.directory / "apiserver.crt")
-        with contextlib.closing(http.client.HTTPSConnection(self.endpoint, context=context, timeout=60)) as connection:
-            headers = {"Authorization": f"Bearer {TOKEN}", "Content-Type": "application/json"}
-            connection.request(method, path, body and json.dumps(body), headers)
-            response = connection.getresponse()
-            return response.status, response.read()
-
-    def call(self, method, path, body=None):
-        status, text = self.ask(method, path, body)
-        assert status < 300, (path, text)
-        return json.loads(text)
-
+class ApiServer(KubeApiServer):
     def start_on(self, *members):
         def is_ready():
             assert self.running(), self.log_tail()
-            with contextlib.suppress(OSError):
-                return self.ask("GET", "/readyz")[0] == 200
-            return False
+            return self.is_ready()
 
-        self.members = members
+        files = members[0].directory
+        self.store_flags = [
+            "--etcd-servers=" + ",".join(f"https://{member.endpoint}" for member in members),
+            f"--etcd-cafile={files}/etcd/ca.crt",
+            f"--etcd-certfile={files}/apiserver-etcd-client.crt",
+            f"--etcd-keyfile={files}/apiserver-etcd-client.key",
+        ]
         self.start()
         eventually(is_ready, 180)
 
