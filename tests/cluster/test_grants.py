@@ -163,6 +163,20 @@ def test_service_registers_with_its_defaults_and_any_capitals(recommended):
     assert "lacks" in app.witan("register", "db", "--port", "80", "--", "sleep", "100", code=1)
 
 
+def test_other_capitals_reach_no_other_grant_and_no_denied_service(recommended):
+    def registers(app, service):
+        return app.consul("PUT", "/v1/agent/service/register", {"Name": service}).status == 200
+
+    small, large = recommended.grant("case", "--register", "small"), recommended.grant("CASE", host="large")
+    assert not registers(large, "small")
+    rules = 'service_prefix "" { policy = "write" } service "small" { policy = "read" }'
+    policy = recommended.operator.consul("GET", "/v1/acl/policy/name/CASE").json
+    recommended.operator.consul("PUT", f"/v1/acl/policy/{policy['ID']}", {"Name": "CASE", "Rules": rules})
+    assert registers(large, "Other") and not registers(large, "sMall")
+    recommended.operator.witan("grant", "CASE", "--revoke")
+    assert registers(small, "small")
+
+
 def test_foreign_files_change_nothing(recommended):
     operator, app = recommended.operator, recommended.grant("kept", "--write", "/kept/")
     operator.witan("init", "other.secret", "--seeds", "other.test")

@@ -135,17 +135,22 @@ def test_commands_list_and_call_members(group):
     assert group.run("call", "m", "x", "--to", "a", "--all").returncode == 2
 
 
-def test_machines_call_each_other_with_the_files_of_their_grants(recommended):
+def test_machines_call_each_other_with_the_groups_own_authority(recommended):
     def tls(host):
-        pem = f"{host.name}.pem"
-        return "--call-cacert", host.context, "--call-cert", pem, "--call-key", pem
+        return ("--call-cacert", made / "both.pem", "--call-cert", made / f"{host.name}.pem", "--call-key",
+                made / f"{host.name}.key")
 
+    made = recommended.operator.folder / "certs"
+    recommended.operator.run("witan cert authority && witan cert client server caller && "
+                             "witan cluster trust cluster.secret | cat - certs/ca.pem > certs/both.pem")
     server, caller = (Group(recommended.grant(name, "--write", "/chat/", "--certificate", "cluster.secret"), "/chat/g")
                       for name in ("server", "caller"))
     member = server.join("a", "--listen", "0.0.0.0:0", *tls(server.host))
     assert member.address.startswith(server.host.address + ":")
     assert caller.ok("call", "m", "x", *tls(caller.host)) == "a x"
     assert "member a" in caller.error("call", "m", "x", "--timeout", "1s")
+    granted = "--call-cacert", made / "both.pem", "--call-cert", "caller.pem", "--call-key", "caller.pem"
+    assert "member a" in caller.error("call", "m", "x", "--timeout", "1s", *granted)
     assert member.interrupt() == 0
     assert "only this machine" in server.join("b").lines[0] and "only this machine" not in str(member.lines)
 

@@ -15,7 +15,6 @@ namespace witan::api::zookeeper {
 // All calls run on the loop of `client`, which runs no callback after the object is destroyed.
 class ConfigUpdates {
  public:
-  // `shows_one`: see ConfigZnode.
   ConfigUpdates(node::Client& client, Watches& watches, const Options& options)
       : client_(client), watches_(watches),
         znode_(options.reconfig,

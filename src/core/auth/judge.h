@@ -25,8 +25,6 @@
 namespace witan::auth {
 
 inline constexpr std::string_view kMemberSubject = "member:";
-// A certificate of `witan grant` has an alternative name of this prefix and User::credential_id.
-inline constexpr std::string_view kCredentialUri = "urn:witan:credential:";
 // `credentials` is the revision of the password, so that a new password invalidates earlier logins.
 std::string user_subject(std::string_view name, uint32_t credentials);
 // `credential_id` is the text of a certificate, and may be any text.

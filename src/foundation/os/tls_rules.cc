@@ -11,6 +11,7 @@
 #include <openssl/x509v3.h>
 
 #include "foundation/base/check.h"
+#include "foundation/base/credential_uri.h"
 #include "foundation/base/openssl_pointer.h"
 #include "foundation/os/certificate_chain.h"
 #include "foundation/os/java_names.h"
@@ -102,6 +103,8 @@ int judge_certificate(X509* certificate, const TlsStream::Role& role) {
   }
   env::PeerInfo peer;
   read_certified_names(certificate, peer);
+  const bool misses_revocations = among_members || policy.ends == TlsPolicy::Ends::Group;
+  if (misses_revocations && std::ranges::any_of(peer.identities, is_credential_uri)) return X509_V_ERR_INVALID_PURPOSE;
   const auto has = [&](const std::string& name) { return has_certified_name(peer, name); };
   const auto is_allowed = [&](const std::string& name) {
     return policy.only_common_name ? name == peer.common_name : has(name);

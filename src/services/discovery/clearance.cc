@@ -1,7 +1,9 @@
 #include "services/discovery/clearance.h"
 
+#include <algorithm>
 #include <array>
 
+#include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
 #include "core/store/acl.h"
@@ -40,6 +42,16 @@ Error denial_of(std::string_view subject, const auth::Need& need) {
                                      kDenied, right)};
 }
 
+// The catalog takes "DB" for the service "db", but rules tell the two apart. Returns the need on "db" if a rule for a
+// prefix of both spellings allows writes, because only a narrower rule against "db" can then leave that need unmet.
+// Otherwise the right on "DB" was given for this spelling, and is sufficient.
+auth::Need need_in_lower_case(const auth::Rights& rights, auth::Need need) {
+  const std::string common(need.name.begin(), std::ranges::find_if(need.name, absl::ascii_isupper));
+  // No rule names a service with a NUL, so only the rule of a prefix matches this name.
+  if (rights.allows(Resource::Service, auth::Verb::Write, common + '\0')) absl::AsciiStrToLower(&need.name);
+  return need;
+}
+
 }  // namespace
 
 // A denial has the code Unavailable if the tables that it rests on may be old.
@@ -62,6 +74,10 @@ bool Clearance::sees_the_same(const Clearance& other) const {
 
 Result<> Clearance::check(const auth::Need& need, const View& view) const {
   if (!limited()) return {};
+  if (need.resource == Resource::Service && need.verb == auth::Verb::Write) {
+    const auth::Need lowered = need_in_lower_case(*rights, need);
+    if (!lowered.is_met_by(*rights)) return denial_of(subject, lowered);
+  }
   const uint32_t permission = need.verb == auth::Verb::Write ? store::perm::kWrite : store::perm::kRead;
   const bool is_entry = need.resource == Resource::Entry;
   if (need.is_met_by(*rights) && (!is_entry || znode_allows(view.acls(), need.root + need.name, *this, permission))) {

@@ -8,6 +8,7 @@
 #include <absl/time/time.h>
 
 #include "core/store/feature_level.h"
+#include "foundation/base/credential_uri.h"
 #include "foundation/wire/json.h"
 
 namespace witan::api {
@@ -15,15 +16,13 @@ namespace {
 
 constexpr size_t kSecretBytes = 32;
 
-bool is_credential_uri(const std::string& name) { return name.starts_with(auth::kCredentialUri); }
-
 }  // namespace
 
 std::string subject_of_certificate(const env::PeerInfo& peer) {
   if (peer.common_name.empty()) return {};
   const auto uri = std::ranges::find_if(peer.identities, is_credential_uri);
   if (uri == peer.identities.end()) return auth::user_subject(peer.common_name, 0);
-  return auth::certified_subject(peer.common_name, std::string_view(*uri).substr(auth::kCredentialUri.size()));
+  return auth::certified_subject(peer.common_name, std::string_view(*uri).substr(kCredentialUri.size()));
 }
 
 bool has_issued_certificate(const env::PeerInfo& peer) {

@@ -72,7 +72,7 @@ Result<> result_of_console(const ServerReply& reply) {
 Result<> end_through_console(const Connection& connection, const Holder& holder) {
   const library::ClientConfig config = TRY(library::parse_client_config(connection.endpoints, connection.options));
   const os::TlsClient tls = TRY(os::TlsClient::load_for_grpc(config.certificates));
-  // A context of `witan grant` has a user and a token. Only the token has rights on Consul's sessions.
+  // A context of `witan grant` has a user and a token. A user from before level 12 lacks the token's rights.
   std::string token = connection.token;
   if (config.user && (token.empty() || holder.kind != "consul")) {
     token = TRY(token_for_status(config.endpoints, tls, connection.options.user));

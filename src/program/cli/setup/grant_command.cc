@@ -21,7 +21,7 @@ namespace witan::cli {
 namespace {
 
 constexpr std::string_view kGrantHelp = R"(Examples:
-  witan grant shop --write /shop/ --read /config/ --register shop --discover db
+  witan grant shop --write /shop/ --follow /config/shop --register shop --discover db
       writes shop.context, for `--context`, the library, and `witan context show --env`
   witan grant worker1 --agent --register shop
       writes worker1.context, for `witan agent --context` on the machine worker1
@@ -188,9 +188,10 @@ class Grant {
 
 int run_grant(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   if (!command.connection.context) {
-    return fail_reading(
-        command, "grant",
-        {Code::Invalid, "the new context copies the addresses of yours: see `witan context add --help`"});
+    return fail_reading(command, "grant",
+                        {Code::Invalid,
+                         "the new context copies the addresses of yours: use --context in place of --endpoints, or see "
+                         "`witan context add --help`"});
   }
   const Result<SetupReport> report = Grant(client, command.connection, arguments).run();
   return report ? print_setup_report(command, report) : fail_reading(command, "grant", report.error());

@@ -13,10 +13,11 @@
 namespace witan::cli {
 namespace {
 
-// Returns an empty object of JSON if there is no such policy.
+// Returns an empty object of JSON if there is no such policy. The server also finds a name with other capitals, but
+// that policy belongs to another grant.
 Result<std::string> policy_named(const ConsulClient& consul, const std::string& name) {
   const Result<ConsulAnswer> found = consul.call("GET", ConsulUrl("acl/policy/name/" + name));
-  if (found) return found->body;
+  if (found) return wire::JsonDocument(found->body).root()["Name"].text() == name ? found->body : "{}";
   if (found.error().code == Code::NotFound ||
       http::consul_error_kind(found.error()) == http::ConsulErrorKind::AclNotFound)
     return "{}";

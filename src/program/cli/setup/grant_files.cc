@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "core/auth/judge.h"
+#include "foundation/base/credential_uri.h"
 #include "foundation/os/files/replace_file.h"
 #include "foundation/os/input_file.h"
 #include "foundation/os/machine.h"
@@ -81,10 +81,8 @@ Result<std::string> GrantFiles::write_context(const Secrets& secrets) const {
 
 Result<> GrantFiles::write_certificate(const std::string& credential_id) const {
   const os::Validity valid = TRY(os::validity_of_authority(signer_));
-  const os::CertificateRequest request{.name = names_.user,
-                                       .begin = valid.begin,
-                                       .end = valid.end,
-                                       .uri = std::string(auth::kCredentialUri) + credential_id};
+  const os::CertificateRequest request{
+      .name = names_.user, .begin = valid.begin, .end = valid.end, .uri = std::string(kCredentialUri) + credential_id};
   const os::CertifiedKey made = TRY(os::make_certificate(request, &signer_));
   return os::replace_file(certificate_path(), certificate_title_ + made.certificate + made.key, 0600);
 }
