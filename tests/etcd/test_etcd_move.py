@@ -22,6 +22,7 @@ from waiting import eventually
 ROOT = "--user=root:" + access.password_of("root")
 ALL = {"key": b"\0", "range_end": b"\0"}
 FAST = harness.Options(heartbeat_ms=20, election_ms=500, extra=("--bcrypt-cost=4",))
+SOAK_SEEDS = [pytest.param(seed, marks=[pytest.mark.long, pytest.mark.soak]) for seed in range(8, 12)]
 
 
 @pytest.fixture
@@ -135,7 +136,7 @@ def test_open_snapshot_is_secured_and_its_export_returns_with_a_hold(saved, make
     operator.witan("consul", "kv", "put", "-context=shop.context", "a", "1")
 
 
-@pytest.mark.parametrize("seed", [0, *harness.in_long_run(*range(1, 8))])
+@pytest.mark.parametrize("seed", [0, *harness.in_long_run(*range(1, 8)), *SOAK_SEEDS])
 def test_data_moves_to_three_members_and_back(new_cluster, tmp_path, seed):
     rng, old = random.Random(seed), new_cluster("old", harness.EtcdServer).start()[0]
     first, before = save_random_data(old, rng, seed % 2, tmp_path / "etcd.db")

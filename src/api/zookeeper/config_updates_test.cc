@@ -26,7 +26,7 @@ TEST(ConfigUpdates, NotifiesWatchersWhenTheMembersChange) {
   node::testing::FakeClient client(loop);
   NotifiedConnections sink;
   Watches watches(sink, {});
-  ConfigUpdates config(client, watches, false);
+  ConfigUpdates config(client, watches, Options{});
   watches.add(5, store::kConfigZnode, kDataWatch);
 
   config.refresh();
