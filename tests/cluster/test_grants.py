@@ -177,6 +177,19 @@ def test_other_capitals_reach_no_other_grant_and_no_denied_service(recommended):
     assert registers(small, "small")
 
 
+@pytest.mark.parametrize("end", ["--renew", "--revoke"])
+def test_end_of_a_grant_finds_an_edited_token_and_names_its_clones(recommended, end):
+    operator, app = recommended.operator, recommended.grant("edited" + end, "--admin")
+    accessor = app.consul("GET", "/v1/acl/token/self").json["AccessorID"]
+    operator.witan("consul", "acl", "token", "update", "-id", accessor, "-description", "a laptop", "-merge-policies",
+                   "-merge-roles")
+    path = "/v1/acl/token/" + accessor
+    assert operator.consul("PUT", path, operator.consul("GET", path).json).status == 200
+    clone = app.consul("PUT", path + "/clone", {}).json["AccessorID"]
+    assert f"token delete -id {clone}" in operator.run(f"witan grant edited{end} {end}")
+    assert app.consul("GET", "/v1/acl/token/self").status == 403
+
+
 def test_foreign_files_change_nothing(recommended):
     operator, app = recommended.operator, recommended.grant("kept", "--write", "/kept/")
     operator.witan("init", "other.secret", "--seeds", "other.test")

@@ -24,7 +24,8 @@ namespace {
 struct LackedKeyRight {
   void need(auth::Verb verb, std::string_view key, std::string_view end = {}) {
     if (!found.empty()) return;
-    const auth::Names names{key, end == std::string_view("\0", 1) ? "" : end, end.empty()};
+    const bool reaches_last_key = end == std::string_view("\0", 1);  // etcd's mark for an open end
+    const auth::Names names{.begin = key, .end = reaches_last_key ? "" : end, .single = end.empty()};
     const bool writes = verb == auth::Verb::Write;
     if (!rights.allows(auth::Resource::Key, verb, names)) {
       found = fmt::format("the right to {} {}", writes ? "write" : "read", json_string(auth::describe_names(names)));
@@ -34,6 +35,7 @@ struct LackedKeyRight {
   }
 
   void add(const RangeRequest& range) { need(auth::Verb::Read, range.key, range.range_end); }
+  // A put needs the same rights as the deletion of its key.
   void add(const PutRequest& put) { add(DeleteRequest{.key = put.key, .prev_kv = put.prev_kv}); }
   void add(const DeleteRequest& erase) {
     need(auth::Verb::Write, erase.key, erase.range_end);
@@ -78,8 +80,8 @@ std::string lacked_key_right(const auth::Rights& rights, const Method& method, c
   return lack.found;
 }
 
-// The gate is judged first, as for the request itself. If neither the gate nor a key explains the denial, the cause is
-// in the store, and the text names what the store demands of this method.
+// The method's *gate* says which callers may use the method at all, and is judged first, as for the request itself. If
+// neither the gate nor a key explains the denial, the text names what the store demands of this method.
 std::string lacked_right(const auth::Standing& caller, const Method& method, const std::string& message) {
   if (!passes(method.gate, caller)) {
     const std::string_view role = method.gate == Gate::Backup    ? auth::kBackupRole

@@ -1,5 +1,8 @@
 // witan.Access/Issue: gives a user its roles and all its credentials, for `witan grant` (core C6a). This is one change,
-// so that administrators can renew their own grants. docs/internals/formats/access.md has the messages.
+// so that administrators can renew their own grants. change_tables() demands an administrator.
+//
+// The answer is the user's *credential id*, which `witan grant` writes into certificates. A new password clears the id,
+// and so ends those certificates. docs/internals/formats/access.md has the messages.
 #include <memory>
 #include <string>
 #include <utility>
@@ -42,7 +45,7 @@ Result<auth::User> issued_user(Service& service, const auth::Tables& tables, con
   if (!hash.empty()) {
     user.set_password(hash, revision);
     user.sasl_secret = auth::sasl_secret_of({user.name, request.password()});
-    user.token = request.token();
+    user.token = request.token();  // the accessor, and not the secret
   }
   if (user.credential_id.empty())
     user.credential_id = absl::BytesToHexString(service.access().new_secret(kCredentialIdBytes));

@@ -42,6 +42,7 @@ std::string advice_for(const Connection& connection, const Error& error) {
   std::string refusal = advice_for_refusal(connection, error);
   if (client::error_kind(error) == client::ErrorKind::PermissionDenied ||
       error.message.ends_with("permission denied")) {
+    if (error.message.ends_with("has newer credentials")) return "\nGet current credentials from `witan grant`.";
     if (connection.context) return "\nAn administrator adds rights with `witan grant`.";
     const std::string_view log_in = connection.options.user.empty() ? kHowToLogIn : "";
     return fmt::format(

@@ -51,7 +51,8 @@ std::string advice_for_tls(const Connection& connection, const ConnectionWords& 
   }
   const bool is_stored = os::Contexts::of_process().path_of(context.name).has_value();
   const std::string of_operator = "context CLUSTER_FILE" + (is_stored ? " --name " + name : "");
-  const std::string update = context.text.keys.empty() ? "trust CLUSTER_FILE " + name : of_operator;
+  const bool is_operator = !context.text.keys.empty();  // a granted context has no private key
+  const std::string update = is_operator ? of_operator : "trust CLUSTER_FILE " + name;
   return fmt::format(
       "\nThe context {} may be damaged, or belong to another cluster. After a rotation of the CA, "
       "`witan cluster {}` updates it.",
@@ -92,7 +93,7 @@ std::string advice_for_refusal(const Connection& connection, const Error& error,
     return advice_for_tls(connection, words);
   }
   const client::ErrorKind kind = client::error_kind(error);
-  // The text is that of ClusterQuery.
+  // Commands that ask all members, such as `witan status`, report a missing user with this text.
   if (kind == NoCredentials || error.message.contains("it needs a user")) {
     return advice_for_missing_user(connection, words);
   }

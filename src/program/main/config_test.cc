@@ -424,7 +424,7 @@ TEST_F(CommandLineTest, ParsesImportZookeeper) {
                                                 {"import", "zookeeper", "--dry-run"},
                                                 {"import", "zookeeper", "/zk", "/more", "--dry-run"},
                                                 {"import", "zookeeper", "/zk", "--etcd-listen", "1.2.3.4:5"},
-                                                {"import", "consul", "/x"}}) {
+                                                {"import", "consul"}}) {
     const Invocation refused = run(words);
     EXPECT_EQ(refused.exit_code, 2);
     EXPECT_FALSE(refused.import_zookeeper.has_value());

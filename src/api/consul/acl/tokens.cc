@@ -155,6 +155,13 @@ uint32_t bootstrap_index(const auth::Tables& tables) {
   return root == tables.users.end() ? 0 : std::max<uint32_t>(root->created, 1);
 }
 
+// Returns the name of the user to whom `witan grant` has issued the token; empty if there is none.
+std::string_view granted_user(const auth::Tables& tables, const auth::Token& token) {
+  if (!token.method.empty()) return {};  // logins can make very many tokens, which need no search
+  const auto user = std::ranges::find(tables.users, token.accessor, &auth::User::token);
+  return user == tables.users.end() ? std::string_view() : user->name;
+}
+
 }  // namespace
 
 std::string token_json(const auth::Tables& tables, const auth::Token& token, bool with_secret) {
@@ -171,6 +178,7 @@ std::string token_json(const auth::Tables& tables, const auth::Token& token, boo
   }
   out.field("Local", token.local)
       .optional("AuthMethod", token.method)
+      .optional("GrantedTo", granted_user(tables, token))
       .field("CreateTime", token_time(token.created_at_ms));
   if (token.expires_at_ms != 0) out.field("ExpirationTime", token_time(token.expires_at_ms));
   return finish_record(out, token.created, token.modified);

@@ -60,7 +60,7 @@ Result<bool> erase_record(ConsulCopy& copy, const ConsulRecord& record) {
 Result<> find_granted_records(ConsulCopy& copy) {
   const wire::JsonDocument tokens(TRY(get_from(copy.target, ConsulUrl("acl/tokens"))));
   for (const wire::Json token : tokens.root().items()) {
-    if (!token["Description"].text().starts_with(wire::kGrantDescription)) continue;
+    if (wire::grant_of_token(token).empty()) continue;
     copy.granted.insert(token["AccessorID"].text());
     for (const char* const links : {"Roles", "Policies"}) {
       for (const wire::Json link : token[links].items()) copy.granted.insert(link["ID"].text());

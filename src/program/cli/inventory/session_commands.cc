@@ -27,7 +27,7 @@
 namespace witan::cli {
 namespace {
 
-struct Holder {
+struct ListedHolder {
   std::string_view kind;  // as in the console's call: "etcd", "zookeeper" or "consul"
   std::string id;
 };
@@ -69,7 +69,7 @@ Result<> result_of_console(const ServerReply& reply) {
   return fail(status->second == "504" ? Code::Unknown : Code::Refused, error);
 }
 
-Result<> end_through_console(const Connection& connection, const Holder& holder) {
+Result<> end_through_console(const Connection& connection, const ListedHolder& holder) {
   const library::ClientConfig config = TRY(library::parse_client_config(connection.endpoints, connection.options));
   const os::TlsClient tls = TRY(os::TlsClient::load_for_grpc(config.certificates));
   // A context of `witan grant` has a user and a token. A user from before level 12 lacks the token's rights.
@@ -86,13 +86,13 @@ Result<> end_through_console(const Connection& connection, const Holder& holder)
 }
 
 // Leases and ZooKeeper's sessions share one table, so an id belongs to at most one of the two kinds.
-Result<Holder> end_lease(const Client& client, const Connection& connection, uint64_t id) {
+Result<ListedHolder> end_lease(const Client& client, const Connection& connection, uint64_t id) {
   etcdserverpb::LeaseRevokeRequest request;
   request.set_id(static_cast<int64_t>(id));
   const Result<std::string> revoked =
       call_member(client, "/etcdserverpb.Lease/LeaseRevoke", request.SerializeAsString(), client::Api::Effect::Changes);
   if (!revoked && revoked.error().code != Code::NotFound) return revoked.error();
-  Holder holder{revoked ? "etcd" : "zookeeper", fmt::format("{:x}", id)};
+  ListedHolder holder{revoked ? "etcd" : "zookeeper", fmt::format("{:x}", id)};
   if (revoked) return holder;
   const Result<> ended = end_through_console(connection, holder);
   if (ended) return holder;
@@ -102,9 +102,9 @@ Result<Holder> end_lease(const Client& client, const Connection& connection, uin
                   ended.error().message);
 }
 
-Result<Holder> end_consul_session(const Client& client, const Connection& connection, const std::string& id) {
+Result<ListedHolder> end_consul_session(const Client& client, const Connection& connection, const std::string& id) {
   TRY(find_server(client));  // waits for an election, and fails as other commands do
-  Holder holder{"consul", id};
+  ListedHolder holder{"consul", id};
   TRY(end_through_console(connection, holder));
   return holder;
 }
@@ -115,7 +115,7 @@ int run_session_end(const Client& client, const ClientCommand& command, const Ar
   if (!lease && !is_consul_session_id(id)) {
     return fail_usage(arguments.text("HOLDER") + " is no id: use the column HOLDER of `witan list locks`");
   }
-  const Result<Holder> ended =
+  const Result<ListedHolder> ended =
       lease ? end_lease(client, command.connection, *lease) : end_consul_session(client, command.connection, id);
   if (!ended && (ended.error().code == Code::Unknown || ended.error().code == Code::Timeout)) {
     print_error(fmt::format("witan: {} may have ended or not: {}; repeat the command", id, ended.error().message));

@@ -278,7 +278,7 @@ constexpr std::string_view kArchiveHelp = R"(Examples:
   witan archive /var/backups/witan --verify
       replays all files without a cluster; the exit code is 3 if one is damaged or missing
 
-The archiver needs the rights of root, and during a full backup as much memory as a member.
+The archiver needs `witan grant NAME --backup` or root, and during a full backup as much memory as a member.
 )";
 
 }  // namespace

@@ -74,6 +74,18 @@ class Grant {
     consul_ = TRY(ConsulGrant::connect(connection_, name_, roles));
     role_ = consul_->role();
     for (const std::string& warning : consul_->warnings()) print_error("witan: warning: " + warning);
+    return arguments_.has("--renew") || arguments_.has("--revoke") ? warn_of_remaining_tokens() : Result<>();
+  }
+
+  // Such a token may be a clone of the grant's token, but it may also belong to another application.
+  Result<> warn_of_remaining_tokens() const {
+    const std::vector<std::string> accessors = TRY(consul_->other_tokens_with_role());
+    for (const std::string& accessor : accessors) {
+      print_error(
+          fmt::format("witan: warning: another token has the role {}, and stays valid: to end it, run "
+                      "`witan consul acl token delete -id {}`",
+                      role_, accessor));
+    }
     return {};
   }
 
@@ -194,7 +206,8 @@ int run_grant(const Client& client, const ClientCommand& command, const Argument
                          "`witan context add --help`"});
   }
   const Result<SetupReport> report = Grant(client, command.connection, arguments).run();
-  return report ? print_setup_report(command, report) : fail_reading(command, "grant", report.error());
+  if (!report) return fail_reading(command, arguments.has("--revoke") ? "revoke" : "grant", report.error());
+  return print_setup_report(command, report);
 }
 
 }  // namespace
@@ -208,9 +221,9 @@ CommandFamily grant_command() {
       {"--read", Kind::Texts, "may read the keys with this prefix", "PREFIX"},
       {"--follow", Kind::Texts, "may follow this configuration, and reject a push", "CONFIGURATION"},
       {"--register", Kind::Texts, "may register this service", "SERVICE"},
-      {"--discover", Kind::Texts, "may find this service; '*': all services", "SERVICE"},
+      {"--discover", Kind::Texts, "may find this service ('*': all), and read all nodes and checks", "SERVICE"},
       {"--sidecar", Kind::Texts, "may run the mesh's proxy for this service", "SERVICE"},
-      {"--dns", Kind::Switch, "may read all services and nodes, as the --dns-token of a member"},
+      {"--dns", Kind::Switch, "its token may read all services and nodes, as the --dns-token of a member"},
       {"--sessions", Kind::Switch, "may create and destroy all sessions of Consul, as its locks need"},
       {"--agent", Kind::Switch, "may register a node, and read all services for its DNS"},
       {"--node", Kind::Name, "with --agent: the name of the node (default: NAME)", "NAME"},

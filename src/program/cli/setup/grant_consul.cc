@@ -26,12 +26,14 @@ Result<std::string> policy_named(const ConsulClient& consul, const std::string& 
 
 std::string description_of_token(const std::string& name) { return std::string(wire::kGrantDescription) + name; }
 
+// Each rule ends with a newline. It must be a whole line of `text`, because an operator may have made it a comment.
 std::string with_missing_rules(std::string text, const std::set<std::string>& rules) {
   if (!text.empty() && !text.ends_with('\n')) text += '\n';
-  for (const std::string& rule : rules) text += text.contains(rule) ? "" : rule;
+  for (const std::string& rule : rules) text += text.starts_with(rule) || text.contains('\n' + rule) ? "" : rule;
   return text;
 }
 
+// Name is the only variable that a templated policy has in Consul's API, so it carries the rules.
 std::string link_to_own_rules(const std::string& rules) {
   return wire::JsonObject()
       .field("TemplateName", wire::kOwnRulesTemplate)
@@ -51,7 +53,7 @@ std::string own_rules_of(const wire::Json& token) {
 
 Result<ConsulGrant> ConsulGrant::connect(Connection connection, std::string name,
                                          const std::vector<std::string>& roles) {
-  // The user must be an administrator for the rest of the grant, but the token of its context may have fewer rights.
+  // The password is preferred. Its user must be an administrator anyway, while the context's token may be limited.
   if (!connection.options.user.empty()) connection.token.clear();
   ConsulClient consul = TRY(consul_client_of(connection));
   consul.timeout = connection.options.timeout;
@@ -141,7 +143,7 @@ Result<std::vector<ConsulGrant::StoredToken>> ConsulGrant::tokens_of_name() cons
   const wire::JsonDocument document(listed.body);
   std::vector<StoredToken> tokens;
   for (const wire::Json& token : document.root().items()) {
-    if (token["Description"].text() != description_of_token(name_)) continue;
+    if (wire::grant_of_token(token) != name_) continue;
     tokens.push_back({token["AccessorID"].text(), token["Local"].flag(), own_rules_of(token), token.encoded()});
   }
   TRY(document.check());
@@ -152,6 +154,20 @@ Result<std::vector<ConsulGrant::StoredToken>> ConsulGrant::own_tokens() const {
   std::vector<StoredToken> tokens = TRY(tokens_of_name());
   std::erase_if(tokens, [this](const StoredToken& token) { return token.is_local != is_local_; });
   return tokens;
+}
+
+Result<std::vector<std::string>> ConsulGrant::other_tokens_with_role() const {
+  const ConsulAnswer listed = TRY(consul_.call("GET", ConsulUrl("acl/tokens")));
+  const wire::JsonDocument document(listed.body);
+  std::vector<std::string> accessors;
+  for (const wire::Json& token : document.root().items()) {
+    if (wire::grant_of_token(token) == name_) continue;
+    for (const wire::Json role : token["Roles"].items()) {
+      if (role["Name"].text() == role_) accessors.push_back(token["AccessorID"].text());
+    }
+  }
+  TRY(document.check());
+  return accessors;
 }
 
 Result<GrantedToken> ConsulGrant::create_token(const std::string& local_rules) const {

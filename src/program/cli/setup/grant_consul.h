@@ -39,6 +39,8 @@ class ConsulGrant {
   // Ends the grant's token, and makes a new one. Requires add_rules().
   Result<GrantedToken> replace_token() const;
   Result<> delete_tokens() const;
+  // The accessors of the tokens that have role(), but that wire::grant_of_token() does not count to this grant.
+  Result<std::vector<std::string>> other_tokens_with_role() const;
 
  private:
   struct StoredToken {
