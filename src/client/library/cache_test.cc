@@ -152,6 +152,8 @@ TEST_F(LibraryCacheTest, ManyKeysAreReadySoonAndTakeLittleMemory) {
   const size_t used = allocated() - before;
   RecordProperty("seconds", std::to_string(elapsed.count()));
   RecordProperty("bytes", std::to_string(used));
+  // The aim is one second on an idle machine.
+  EXPECT_LT(elapsed, 5s);
   EXPECT_LT(used, 48'000'000u);
   EXPECT_EQ(cache.list()->entries.size(), kKeys);
 }
