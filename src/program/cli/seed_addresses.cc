@@ -89,6 +89,8 @@ struct SeedChange {
 
 }  // namespace
 
+// Applies the difference between the recorded and the present seeds to each field. A new context gets its fields first,
+// so that it shows no difference. The record is replaced even if a field stays, so that each change is reported once.
 std::vector<std::string> follow_seeds(os::CredentialText& context, const std::vector<env::Address>& seeds) {
   SeedChange change;
   for (const env::Address& seed : seeds) change.present.insert(seed.host);
