@@ -106,6 +106,30 @@ TEST(LeaseHolder, RevokedLoginStopsItsSessionFromTheLevelOfGrantsOn) {
   }
 }
 
+TEST(LevelOfGrants, EarlierEntriesGetNoMaintenanceRightsAndNoIssuedCredentials) {
+  for (const uint32_t level : {kFeatureOfGrants - 1, kFeatureOfGrants}) {
+    Holders test(level);
+    test.enable_access();
+    const auto put_user = [&test](const auth::User& user) {
+      auth::Change change = auth::Change::of(*test.store.access());
+      change.put.users.push_back(user);
+      const Blob bytes = auth::encode(change);
+      return test.store.apply(test.store.applied_index() + 1, {.body = AccessChange{bytes}}, true).reply.failure.reason;
+    };
+    const auto is_denied = [&test](Body body) {
+      return test.send({.principals = {kAlice}}, std::move(body)).failure.reason == Reason::PermissionDenied;
+    };
+    auth::User alice = *test.store.access()->user("alice");
+    alice.roles = {std::string(auth::kBackupRole), std::string(auth::kCompactRole)};
+    ASSERT_EQ(put_user(alice), Reason::None);
+    const bool is_earlier = level < kFeatureOfGrants;
+    EXPECT_EQ(is_denied(Compact{Revision(1)}), is_earlier);
+    EXPECT_EQ(is_denied(BackupNote{}), is_earlier);
+    alice.credential_id = "1";
+    EXPECT_EQ(put_user(alice), is_earlier ? Reason::BadArguments : Reason::None);
+  }
+}
+
 TEST(LeaseHolder, CutNameIsNotTakenForADeletedUser) {
   Holders test(kFeatureOfGrants);
   test.enable_access();
