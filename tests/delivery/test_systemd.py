@@ -24,11 +24,11 @@ echo 'cluster = "/etc/witan/cluster.secret"' >> witan.toml
 systemctl enable --now witan
 
 witan grant worker --agent --register web --timeout 60s
-cp ~/.config/witan/own.context root.context
+witan grant archiver --backup --timeout 60s
 chown witan: *.context
 printf '%s\\n' 'context = "/etc/witan/worker.context"' 'name = "worker"' 'consul-listen = "127.0.0.1:8501"' \\
   'dns-listen = "127.0.0.1:8601"' >> agent.toml
-echo 'ARCHIVE_FLAGS=--context /etc/witan/root.context' > archive.env
+echo 'ARCHIVE_FLAGS=--context /etc/witan/archiver.context' > archive.env
 systemctl enable --now witan-agent witan-archive
 """
 # The agent's scripts run as the same user as the member.

@@ -70,6 +70,8 @@ class Operations:
         self.cluster.publish()
         self.cluster.start()
         self.work("the move")
+        # Java's DNS cache may outlast a session, so the program may still be about to lose and regain what it holds.
+        self.program.until(lambda: [self.keeps(self.program.held())], ignoring=(AssertionError,))
 
     def rotate(self, step, action):
         held = self.program.held()
