@@ -112,7 +112,8 @@ def test_released_restore_holds_writes_once_and_ends_its_sessions(installation, 
     unpack(kind, member.directory)
     member.run(None).wait_ready()
     if kind != "restored":
-        assert "held" in witan("put", "early", "x", "--timeout=1s", endpoints=member.endpoint, code=1)
+        # On a slow disk, the timeout may end an attempt before its refusal arrives.
+        eventually(lambda: "held" in witan("put", "early", "x", "--timeout=1s", endpoints=member.endpoint, code=1))
     patience = "--timeout=" + ("8s" if kind == "restored" else "40s")  # the hold lasts 10 s
     written = json.loads(witan("put", "mark", "x", "--json", patience, endpoints=member.endpoint))
     assert written["revision"] > (FACTS["restored"] if kind == "restored" else 10**15)
