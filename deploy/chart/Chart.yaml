@@ -2,3 +2,4 @@ apiVersion: v2
 name: witan
 description: One replicated tree for the clients of etcd, ZooKeeper and Consul
 version: 0.5.0
+appVersion: "0.5.0"

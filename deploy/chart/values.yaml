@@ -1,7 +1,8 @@
 # docs/operate/kubernetes.md has the procedures.
 
-# Required: the image of `./dev package` with its tag, under the name by which your nodes find it.
-image: ""
+# Required: the image of `./dev package`, under the name by which your nodes find it. Either "NAME:TAG", or
+# {repository: NAME, tag: TAG}, where the default tag is the chart's appVersion.
+# image:
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
@@ -58,7 +59,9 @@ monitoring:
 archive:
   to: ""  # s3://BUCKET/PREFIX, or a folder of extraVolumeMounts; empty: no archiver
   settings: {}  # further flags of `witan archive`, such as {keep: 14d}
-  resources: {}  # a full backup needs as much memory as a member
+  # Default: requests of 50m and 128Mi, and no limit, because a full backup needs as much memory as a member.
+  resources: {}
+  maxAgeSeconds: 300  # of the newest backup, for the alert WitanArchiverBehind; raise it with settings.interval
 
 # Members with empty volumes found their cluster from this archive or backup.
 restore:
@@ -78,6 +81,10 @@ podSecurityContext:
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
 serviceAccountName: ""
+serviceAccount:
+  create: false  # under serviceAccountName, or else under the name of the release
+  annotations: {}  # such as the role of a web identity
+affinity: {}  # for the members, in addition to `spread`
 priorityClassName: ""
 nodeSelector: {}
 tolerations: []

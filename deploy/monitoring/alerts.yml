@@ -33,6 +33,11 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} has no leader"}
+      - alert: WitanTwoClusters
+        expr: max by (job) (witan_other_cluster_serves{job=~"witan.*"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "two clusters serve at the seeds of {{ $labels.job }}"}
       - alert: WitanAlarm
         expr: max by (job) (witan_alarms{job=~"witan.*"}) > 0
         for: 1m

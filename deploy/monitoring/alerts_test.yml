@@ -55,6 +55,16 @@ tests:
             exp_annotations: {summary: "n1 has no leader"}
   - interval: 1m
     input_series:
+      - series: 'witan_other_cluster_serves{job="witan", instance="n1", address="10.0.0.2:2380", cluster="ab"}'
+        values: 1x30
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: WitanTwoClusters
+        exp_alerts:
+          - exp_labels: {severity: critical, job: witan}
+            exp_annotations: {summary: "two clusters serve at the seeds of witan"}
+  - interval: 1m
+    input_series:
       - series: 'witan_alarms{job="witan", instance="n1"}'
         values: 1x30
     alert_rule_test:

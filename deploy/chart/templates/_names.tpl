@@ -30,6 +30,11 @@ labels:
 {{ .Values.existingSecret | default (include "witan.name" $) | quote }}
 {{- end }}
 
+{{/* Empty for the default account. `helm upgrade --reuse-values` from an earlier chart has no value serviceAccount. */}}
+{{- define "witan.serviceAccount" -}}
+{{ .Values.serviceAccountName | default (and (.Values.serviceAccount).create (include "witan.name" .)) | default "" }}
+{{- end }}
+
 {{/* Each name by which a client may reach a member: both Services and the pod, in all their lengths. */}}
 {{- define "witan.certHosts" -}}
 {{- $hosts := .Values.certHosts | default list }}

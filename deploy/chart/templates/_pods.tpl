@@ -1,14 +1,21 @@
 {{/* The parts that the pods of the members and of the archiver have in common. */}}
 
-{{/* Turns a map into arguments. Helm reads numbers as floats, and would print 1000000 as 1e+06. */}}
+{{/*
+Turns a map into arguments. Helm reads numbers as floats, and would print 1000000 as 1e+06. It also reads `off` as false.
+*/}}
 {{- define "witan.flags" -}}
 {{- range $name, $value := . }}
+{{- if and (regexMatch "-(listen|prefixes)$" $name) (eq (toString $value) "false") }}{{ $value = "off" }}{{ end }}
 - {{ printf "--%s=%v" $name (ternary (int64 $value) $value (kindIs "float64" $value)) | quote }}
 {{- end }}
 {{- end }}
 
 {{- define "witan.container" -}}
-image: {{ required "set `image` to the name under which your nodes find the image of ./dev package" .Values.image | quote }}
+{{- $image := .Values.image }}
+{{- if kindIs "map" $image }}
+  {{- $image = and $image.repository (print $image.repository ":" ($image.tag | default .Chart.AppVersion)) }}
+{{- end -}}
+image: {{ required "set `image` to the name under which your nodes find the image of ./dev package" $image | quote }}
 imagePullPolicy: {{ .Values.imagePullPolicy }}
 command: [witan]
 terminationMessagePolicy: FallbackToLogsOnError
@@ -57,7 +64,10 @@ securityContext:
 automountServiceAccountToken: false
 enableServiceLinks: false  # the variables of a Service named witan would begin with WITAN_, as settings do
 securityContext: {{ toJson $root.Values.podSecurityContext }}
-{{- range $field := list "imagePullSecrets" "serviceAccountName" "priorityClassName" "nodeSelector" "tolerations" }}
+{{- with include "witan.serviceAccount" $root }}
+serviceAccountName: {{ quote . }}
+{{- end }}
+{{- range $field := list "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" }}
 {{- with get $root.Values $field }}
 {{ $field }}: {{ toJson . }}
 {{- end }}

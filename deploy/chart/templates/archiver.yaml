@@ -1,4 +1,5 @@
 {{- if .Values.archive.to }}
+{{- $resources := .Values.archive.resources | default (dict "requests" (dict "cpu" "50m" "memory" "128Mi")) }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -14,7 +15,10 @@ spec:
       labels: {{ merge (include "witan.archiverLabels" . | fromYaml) (.Values.podLabels | default dict) | toJson }}
       annotations: {{ merge (dict "kubectl.kubernetes.io/default-container" "witan") (.Values.podAnnotations | default dict) | toJson }}
     spec:
-      {{- include "witan.pod" (list . .Values.archive.resources) | nindent 6 }}
+      {{- include "witan.pod" (list . $resources) | nindent 6 }}
+      {{- with .Values.affinity }}
+      affinity: {{ toJson . }}
+      {{- end }}
       containers:
         - name: witan
           {{- include "witan.container" . | nindent 10 }}
@@ -30,7 +34,7 @@ spec:
           {{- with .Values.backups.credentialsSecret }}
           envFrom: [{secretRef: {name: {{ quote . }}}}]
           {{- end }}
-          resources: {{ toJson .Values.archive.resources }}
+          resources: {{ toJson $resources }}
           volumeMounts:
             {{- if .Values.backups.keySecret }}
             - {name: archive-key, mountPath: /etc/witan/archive, readOnly: true}

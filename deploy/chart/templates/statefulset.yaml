@@ -41,14 +41,14 @@ spec:
     spec:
       {{- include "witan.pod" (list . .Values.resources) | nindent 6 }}
       {{- $members := dict "matchLabels" (include "witan.memberLabels" . | fromYaml) }}
-      {{- $sameNode := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $members | toJson }}
-      affinity:
-        podAntiAffinity:
-          {{- if eq .Values.spread.nodes "required" }}
-          requiredDuringSchedulingIgnoredDuringExecution: [{{ $sameNode }}]
-          {{- else }}
-          preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {{ $sameNode }}}]
-          {{- end }}
+      {{- $sameNode := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $members }}
+      {{- $strictness := .Values.spread.nodes | default "preferred" }}
+      {{- if eq $strictness "preferred" }}{{ $sameNode = dict "weight" 100 "podAffinityTerm" $sameNode }}{{ end }}
+      {{- $affinity := deepCopy (.Values.affinity | default dict) }}
+      {{- $apart := $affinity.podAntiAffinity | default dict }}
+      {{- $rules := print $strictness "DuringSchedulingIgnoredDuringExecution" }}
+      {{- $_ := set $apart $rules (append (get $apart $rules | default list) $sameNode) }}
+      affinity: {{ set $affinity "podAntiAffinity" $apart | toJson }}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
