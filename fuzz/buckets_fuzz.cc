@@ -5,6 +5,7 @@
 #include "program/buckets/answers.h"
 #include "program/buckets/claim.h"
 #include "program/buckets/object_file.h"
+#include "program/buckets/store_checks.h"
 
 namespace witan::buckets {
 namespace {
@@ -17,12 +18,13 @@ class FuzzedStore final : public Transport {
   Result<Response> send(const Request& /*request*/) override {
     return Response{206, body_, {{"content-range", header_}, {"etag", header_}}};
   }
-  Instant now() override { return {}; }
-  void pause(Duration /*span*/) override {}
+  Instant now() override { return now_; }
+  void pause(Duration /*span*/) override { now_ = now_ + seconds(60); }
 
  private:
   const std::string header_;
   const std::string body_;
+  Instant now_;
 };
 
 void read_everywhere(const std::string& bytes) {
@@ -34,7 +36,10 @@ void read_everywhere(const std::string& bytes) {
   Bucket bucket({}, store, credentials);
   (void)bucket.list("a/");
   (void)bucket.abort_uploads("a/", ".full");
-  (void)Claim(bucket, "lock", "holder").renew();
+  Claim claim(bucket, "lock", "holder");
+  const auto ignore = [](const std::string& /*line*/) {};
+  (void)claim.take(ignore);
+  (void)prove_store(bucket, claim, ignore);
   if (const auto file = open_object(bucket, "a")) (void)env::read_up_to(**file, 1, 100);
 }
 

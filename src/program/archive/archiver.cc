@@ -49,6 +49,7 @@ Result<> Archiver::check_keys() const {
 }
 
 Result<> Archiver::follow() {
+  is_current_ = false;
   FileEnd position = TRY(read_position());
   if (position.name.history == 0) {
     TRY(begin_history(0));
@@ -58,7 +59,9 @@ Result<> Archiver::follow() {
   if (position.name.history == 0) return fail(Code::Unavailable, "the endpoints belong to different clusters");
   if (position.name.history != history()) TRY(resume(position));
 
-  switch (TRY(copy_entries(position))) {
+  const CopyResult copied = TRY(copy_entries(position));
+  is_current_ = copied == CopyResult::All;
+  switch (copied) {
     case CopyResult::All: return note_progress();
     case CopyResult::LogCompacted: return record_gap(position);
     case CopyResult::LogDiverged: break;
@@ -118,8 +121,9 @@ Result<> Archiver::resume(const FileEnd& position) {
 Result<bool> Archiver::is_intact(const Files& files, const FileName& full) const {
   Files needed = continuation_of(files, full);
   needed.push_back(full);
+  SequenceReader reader(folder_, needed);
   for (const FileName& file : needed) {
-    const Result<FileEnd> read = read_blocks(folder_, file, nullptr);
+    const Result<FileEnd> read = reader.read(file, nullptr);
     if (read) continue;
     if (read.error().code == Code::Unavailable) return read.error();
     options_.report("damage", read.error().message + "; a new full backup follows");

@@ -47,6 +47,8 @@ class Archiver {
   bool wants_full() const;
   void on_full(const Result<FileName>& full);
 
+  // True if the last follow() has copied all entries, even if its note has failed.
+  bool is_current() const { return is_current_; }
   // 0 until follow() has reached the cluster.
   uint64_t history() const { return end_.name.history; }
   // The remaining functions require that history() is not 0.
@@ -82,6 +84,7 @@ class Archiver {
   Rng rng_;
 
   FileEnd end_;  // the state after the last archived entry
+  bool is_current_ = false;
   uint64_t first_index_ = 0;
   uint64_t chain_start_ = 0;            // the archive has all entries from here to end_
   std::optional<FileName> full_;        // the newest full backup

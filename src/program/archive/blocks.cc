@@ -132,8 +132,9 @@ class BlockReader {
   std::string key_;
 };
 
-Result<FileEnd> read_path(const Folder& folder, const std::string& path, const FileName& name, TakeBlock take) {
-  const auto file = TRY(folder.disk.open(path, env::OpenMode::Read));
+Result<FileEnd> read_path(const Folder& folder, const std::string& path, const FileName& name, TakeBlock take,
+                          const OpenFile& open = nullptr) {
+  const auto file = TRY(open ? open(path) : folder.disk.open(path, env::OpenMode::Read));
   const uint64_t size = TRY(file->size());
   Result<FileEnd> end = BlockReader(*file, size).run(folder, name, take);
   if (end) return end;
@@ -166,7 +167,7 @@ BlockWriter::~BlockWriter() {
 
 Result<> BlockWriter::add(std::string_view block) { return write_block(kDataBlock, block); }
 
-Result<> BlockWriter::publish(const FileEnd& end) {
+Result<> BlockWriter::publish(const FileEnd& end, TakeBlock take) {
   witanpb::FileEnd message;
   message.set_name(end.name.text());
   message.set_digest_high(end.digest.high);
@@ -174,7 +175,7 @@ Result<> BlockWriter::publish(const FileEnd& end) {
   message.set_last_entry(end.last_entry);
   TRY(write_block(kEndBlock, message.SerializeAsString()));
   TRY(file_->sync());
-  TRY(read_path(folder_, folder_.path_of(part_), end.name, nullptr));
+  TRY(read_path(folder_, folder_.path_of(part_), end.name, std::move(take)));
   TRY(folder_.disk.rename(folder_.path_of(part_), folder_.path_of(end.name.text())));
   file_.reset();
   return folder_.disk.sync_directory(folder_.path);
@@ -205,6 +206,18 @@ Result<> BlockWriter::append_checked(std::string bytes) {
 
 Result<FileEnd> read_blocks(const Folder& folder, const FileName& name, TakeBlock take) {
   return read_path(folder, folder.path_of(name.text()), name, std::move(take));
+}
+
+SequenceReader::SequenceReader(const Folder& folder, const Files& files) : folder_(folder) {
+  if (!folder.read_ahead) return;
+  std::vector<std::string> paths;
+  paths.reserve(files.size());
+  for (const FileName& file : files) paths.push_back(folder.path_of(file.text()));
+  open_ = folder.read_ahead(std::move(paths));
+}
+
+Result<FileEnd> SequenceReader::read(const FileName& name, TakeBlock take) {
+  return read_path(folder_, folder_.path_of(name.text()), name, std::move(take), open_);
 }
 
 }  // namespace witan::archive

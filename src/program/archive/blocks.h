@@ -33,8 +33,8 @@ class BlockWriter {
   BlockWriter& operator=(const BlockWriter&) = delete;
 
   Result<> add(std::string_view block);
-  // Ends the file, reads it back, and gives it its name on stable storage. Further error: Corrupt.
-  Result<> publish(const FileEnd& end);
+  // Ends the file, reads it back into `take`, and gives it its name on stable storage. Further error: Corrupt.
+  Result<> publish(const FileEnd& end, TakeBlock take = nullptr);
 
  private:
   // Compresses and encrypts a block, and writes it with its frame.
@@ -55,5 +55,18 @@ class BlockWriter {
 // has its true name. Errors name the file: Corrupt; Refused, for a wrong key or a newer format; NotFound; Io; and those
 // of `take`.
 Result<FileEnd> read_blocks(const Folder& folder, const FileName& name, TakeBlock take);
+
+// Reads many files faster than read_blocks() does, if the folder can read ahead.
+class SequenceReader {
+ public:
+  // `folder` must outlive the reader.
+  SequenceReader(const Folder& folder, const Files& files);
+  // As read_blocks(). Requires the order of `files`, but the caller may skip files.
+  Result<FileEnd> read(const FileName& name, TakeBlock take);
+
+ private:
+  const Folder& folder_;
+  OpenFile open_;  // null: the folder cannot read ahead
+};
 
 }  // namespace witan::archive

@@ -3,7 +3,9 @@
 
 #include <fmt/format.h>
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,11 +16,15 @@
 
 namespace witan::archive {
 
+using OpenFile = std::function<Result<std::unique_ptr<env::File>>(const std::string& path)>;
+
 // The disk must outlive the folder. Functions that take a folder block, and may run on several threads.
 struct Folder {
   env::Disk& disk;
   std::string path;
   std::vector<std::string> keys{};  // the last one encrypts. Without any, the files are plain
+  // Set for a slow disk. Returns a function that opens these paths in this order, and fetches the next files meanwhile.
+  std::function<OpenFile(std::vector<std::string> paths)> read_ahead{};
 
   std::string path_of(std::string_view name) const { return fmt::format("{}/{}", path, name); }
 };

@@ -14,6 +14,7 @@ Point point_of(const store::Store& store);
 // Builds the store of a full backup, and compares its digest. Errors: those of read_blocks().
 Result<std::unique_ptr<store::Store>> load_full(const Folder& folder, const FileName& full);
 
+// Writes a full backup, and builds a store from the written bytes, as a restore does.
 // Errors: those of the cluster and of BlockWriter; Unavailable, if the cluster has another history now.
 Result<FileName> take_full(const Folder& folder, Cluster& cluster, uint64_t history);
 

@@ -32,14 +32,16 @@ bool may_precede(const Point& point, Target target) {
 }
 
 // Returns the clock of the member when the archiver began to copy a file of entries; nullopt if the file is unreadable.
-std::optional<WallTime> copy_time_of(const Folder& folder, const FileName& file) {
+// Error: Unavailable, for the outage of a bucket.
+Result<std::optional<WallTime>> copy_time_of(const Folder& folder, const FileName& file) {
   std::optional<WallTime> time;
-  (void)read_blocks(folder, file, [&](std::string_view block) -> Result<> {
+  const Result<FileEnd> read = read_blocks(folder, file, [&](std::string_view block) -> Result<> {
     witanpb::LogPage page;
     const bool is_valid = page.ParseFromArray(block.data(), static_cast<int>(block.size()));
     if (is_valid) time = WallTime{std::max<int64_t>(page.asked_ms(), 0)};
     return fail(Code::Refused, "only the first block is needed");
   });
+  if (!read && read.error().code == Code::Unavailable) return read.error();
   return time;
 }
 
@@ -81,8 +83,8 @@ struct EntryReplay {
     return {};
   }
 
-  Result<> apply_file(const Folder& folder, const FileName& file) {
-    const FileEnd end = TRY(read_blocks(folder, file, [this](std::string_view block) { return apply_page(block); }));
+  Result<> apply_file(const Folder& folder, SequenceReader& reader, const FileName& file) {
+    const FileEnd end = TRY(reader.read(file, [this](std::string_view block) { return apply_page(block); }));
     const bool stopped_inside_file = limit < file.end.index;
     if (stopped_inside_file || (point_of(store) == file.end && store.digest() == end.digest)) return {};
     return fail(Code::Corrupt, fmt::format("the entries of {} do not give the state that the cluster had",
@@ -121,7 +123,7 @@ Result<> Replayer::check_age(Target target) const {
   });
   for (size_t count = 1; count <= later.size(); count *= 2) {
     const FileName& file = later[count - 1];
-    const std::optional<WallTime> copied = copy_time_of(folder_, file);
+    const std::optional<WallTime> copied = TRY(copy_time_of(folder_, file));
     if (!copied || copied->ms > target.value) continue;
     TRY(store::StampLead().with(file.end.stamp, *copied).check_age({target.value}, *target.age_ms));
   }
@@ -160,8 +162,9 @@ Result<std::unique_ptr<store::Store>> Replayer::replay(const Files& path, Target
   }
   found = full.end.index;
   EntryReplay entries{**store, target, limit, found};
+  SequenceReader reader(folder_, path);
   for (const FileName& file : std::span(path).subspan(1)) {
-    if (const Result<> applied = entries.apply_file(folder_, file); !applied) {
+    if (const Result<> applied = entries.apply_file(folder_, reader, file); !applied) {
       TRY(exclude_file(file, applied.error()));
       return nullptr;
     }
@@ -256,10 +259,11 @@ Result<> Replayer::verify() {
 Result<> Replayer::replay_all() {
   Files fulls;
   const Files all = files_;
+  SequenceReader reader(folder_, all);
   for (size_t i = 0; i < all.size(); ++i) {
     progress_("reading the files", i, all.size());
     if (files_.empty() || all[i].after < files_.front().after) continue;  // exclude_file() has dropped the file
-    const Result<FileEnd> read = read_blocks(folder_, all[i], nullptr);
+    const Result<FileEnd> read = reader.read(all[i], nullptr);
     if (!read) TRY(exclude_file(all[i], read.error()));
     if (read && all[i].kind == FileName::Kind::Full) fulls.push_back(all[i]);
   }

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include <absl/strings/ascii.h>
 #include <fmt/format.h>
 #include <pugixml.hpp>
 
@@ -73,8 +74,14 @@ Result<> check_response(const Response& response) {
   std::string text = fmt::format("the server answers {}", response.status);
   if (!name.empty()) text += printable(fmt::format(" {} ({})", name, message).substr(0, kLongestMessage));
   const auto* const known = std::ranges::find(kKnownFailures, name, &KnownFailure::name);
-  if (known == std::end(kKnownFailures)) return fail(code_of_status(response.status), text);
-  return fail(known->code, known->advice.empty() ? text : fmt::format("{}: {}", text, known->advice));
+  if (known != std::end(kKnownFailures))
+    return fail(known->code, known->advice.empty() ? text : fmt::format("{}: {}", text, known->advice));
+  // Amazon does not limit the versions of an object, so this error has no standard name. MinIO: MaxVersionsExceeded.
+  const Code code = code_of_status(response.status);
+  const bool limits_versions = code == Code::Refused && absl::AsciiStrToLower(text).contains("versions");
+  return fail(limits_versions ? Code::Exhausted : code, text);
 }
+
+bool is_denial(const Error& error) { return error.message.contains("the server answers 403"); }
 
 }  // namespace witan::buckets

@@ -17,7 +17,9 @@ std::string text_in(std::string_view xml, const char* path);
 //   NotFound     no such object            Unavailable  another attempt may succeed
 //   Exists       a condition has failed    Io           the store is full
 //   OutOfRange   no such range             Invalid      the store lacks a feature
-//   Refused      all others
+//   Exhausted    too many versions         Refused      all others
 Result<> check_response(const Response& response);
+// True for an error of check_response() that reports a missing permission.
+bool is_denial(const Error& error);
 
 }  // namespace witan::buckets

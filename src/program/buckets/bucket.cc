@@ -22,7 +22,7 @@
 namespace witan::buckets {
 namespace {
 
-// The pauses double, and add up to at most 3 s. A longer outage is the business of the caller.
+// The pauses between these attempts double, and add up to at most 3 s. Further pauses do not grow.
 constexpr int kAttempts = 5;
 constexpr int64_t kFirstPause_ms = 200;
 constexpr Duration kLatestAttempt = seconds(30);
@@ -64,6 +64,7 @@ Result<Response> Bucket::send_as(Request request, const Credentials& credentials
   if (!credentials.session_token.empty()) request.headers["x-amz-security-token"] = credentials.session_token;
   Result<Response> response = transport_.send(request);
   if (!response) return fail(response.error().code, fmt::format("{}: {}", options_.url, response.error().message));
+  if (response->status / 100 != 2 && !text_in(response->body, "/Error/Code").empty()) has_answered_ = true;
   TRY(check_response(*response));
   return response;
 }
@@ -90,16 +91,32 @@ Result<Response> Bucket::call(const Call& call) {
                       fmt::format("{} answers {}", options_.url,
                                   failure.empty() ? "without the XML of S3: check AWS_ENDPOINT_URL" : failure));
     }
-    if (response) return response;
+    if (response) {
+      has_answered_ = true;
+      return response;
+    }
     const Error& error = response.error();
-    if (error.code != Code::Unavailable || failures + 1 == kAttempts || transport_.now() - begun > kLatestAttempt) {
+    const Duration elapsed = transport_.now() - begun;
+    const bool is_outage = failures + 1 >= kAttempts || elapsed > kLatestAttempt;
+    const bool may_wait = waits_for_outages_ && has_answered_ && call.method == "GET" && elapsed < kLongestOutage;
+    if (error.code != Code::Unavailable || (is_outage && !may_wait)) {
       // An outage has one text for all objects, so that the archiver prints it once.
       return fail(error.code,
                   fmt::format("{}: {}", url_of(error.code == Code::Unavailable ? "" : call.key), error.message));
     }
-    const int64_t longest_ms = kFirstPause_ms << failures;
+    if (is_outage) report_outage(error, kLongestOutage - elapsed);
+    const int64_t longest_ms = kFirstPause_ms << std::min(failures, kAttempts - 1);
     transport_.pause(milliseconds(rng.between(longest_ms / 2, longest_ms)));
   }
+}
+
+void Bucket::report_outage(const Error& error, Duration left) {
+  const Instant now = transport_.now();
+  Instant due = next_report_;
+  if (now < due) return;
+  const bool is_first_thread = next_report_.compare_exchange_strong(due, now + seconds(10));
+  if (!is_first_thread) return;
+  options_.report(fmt::format("{}: {}; trying again for {} s", url_of(""), error.message, left / seconds(1)));
 }
 
 // Only IsTruncated ends a listing, because a page may be short or empty. An incomplete listing is an error, because

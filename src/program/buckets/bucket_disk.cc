@@ -20,8 +20,10 @@
 #include "foundation/base/check.h"
 #include "foundation/os/disk.h"
 #include "foundation/os/machine.h"
+#include "program/buckets/answers.h"
 #include "program/buckets/claim.h"
 #include "program/buckets/object_file.h"
+#include "program/buckets/store_checks.h"
 
 namespace witan::buckets {
 namespace {
@@ -53,7 +55,8 @@ class SharedFile final : public env::File {
 // Renews on a thread of its own, because a full backup or a long --interval keeps the other threads away for minutes.
 class RenewedClaim final : public env::DirectoryLock {
  public:
-  explicit RenewedClaim(Claim& claim) : claim_(claim), thread_([this](const std::stop_token& stop) { run(stop); }) {}
+  RenewedClaim(Claim& claim, std::function<void(const std::string&)> report)
+      : claim_(claim), report_(std::move(report)), thread_([this](const std::stop_token& stop) { run(stop); }) {}
 
  private:
   void run(const std::stop_token& stop) {
@@ -63,14 +66,22 @@ class RenewedClaim final : public env::DirectoryLock {
     std::mutex mutex;
     std::unique_lock lock(mutex);
     std::condition_variable_any stopped;
-    while (!stop.stop_requested()) {
-      (void)claim_.renew();  // Claim::confirm() reports a loss
+    for (bool was_refused = false; !stop.stop_requested();) {
+      const Result<> renewed = claim_.renew();
+      // The next upload reports an outage or the loss of the claim.
+      const bool is_refused =
+          !renewed && renewed.error().code != Code::Unavailable && renewed.error().code != Code::Exists;
+      if (is_refused && !was_refused)
+        report_("warning: the lock cannot be renewed, so the archiver could not start again: " +
+                renewed.error().message);
+      was_refused = is_refused;
       stopped.wait_for(lock, stop, Claim::kRenewEvery, [] { return false; });
     }
     claim_.release();
   }
 
   Claim& claim_;
+  const std::function<void(const std::string&)> report_;
   std::jthread thread_;
 };
 
@@ -88,13 +99,17 @@ Result<std::string> folder_of(const std::string& url) {
 
 class BucketDisk final : public env::Disk {
  public:
-  BucketDisk(Bucket::Options options, std::unique_ptr<Transport> transport, const Settings::Variables& variables,
-             std::function<void(const std::string&)> report)
+  BucketDisk(const Bucket::Options& options, std::unique_ptr<Transport> transport, const Settings::Variables& variables,
+             bool endpoint_names_bucket)
       : transport_(std::move(transport)), credentials_(variables, *transport_),
-        bucket_(std::move(options), *transport_, credentials_),
-        temporary_folder_(variables("TMPDIR").empty() ? "/tmp" : variables("TMPDIR")), report_(std::move(report)) {}
+        bucket_(options, *transport_, credentials_),
+        temporary_folder_(variables("TMPDIR").empty() ? "/tmp" : variables("TMPDIR")), report_(options.report),
+        endpoint_names_bucket_(endpoint_names_bucket) {
+    bucket_.wait_for_outages(true);
+  }
 
   Result<std::unique_ptr<env::File>> open(const std::string& path, env::OpenMode mode) override {
+    if (mode == env::OpenMode::Create && endpoint_names_bucket_ && !claim_) TRY(make_directory(path));
     if (mode == env::OpenMode::Create) TRY(create_part(path));
     if (!is_part(path)) return open_object(bucket_, TRY(key_of(path)));
     const std::scoped_lock lock(mutex_);
@@ -116,6 +131,11 @@ class BucketDisk final : public env::Disk {
     const auto part = TRY(open(from, env::OpenMode::Read));
     if (claim_) TRY(claim_->confirm());
     TRY(bucket_.upload(key, *part));
+    if (const Result<> read = read_back(bucket_, key, *part); !read) {
+      const Error& error = read.error();
+      if (claim_ || !is_denial(error)) return fail(error.code, "the upload cannot be read back: " + error.message);
+      report_("warning: the upload is not verified, which needs the permission s3:GetObject: " + error.message);
+    }
     return remove(from);
   }
 
@@ -134,22 +154,30 @@ class BucketDisk final : public env::Disk {
   // Some stores create a bucket at its first write, so a misspelt bucket must fail here.
   Result<> make_directory(const std::string& path) override {
     const std::string folder = TRY(folder_of(path));
-    TRY(bucket_.call({.method = "GET",
-                      .query = {{"list-type", "2"}, {"max-keys", "1"}, {"prefix", folder}},
-                      .result = "/ListBucketResult"}));
-    return {};
+    const Result<Response> page = bucket_.call({.method = "GET",
+                                                .query = {{"list-type", "2"}, {"max-keys", "1"}, {"prefix", folder}},
+                                                .result = "/ListBucketResult"});
+    if (page) return {};
+    if (!endpoint_names_bucket_ || page.error().code != Code::NotFound) return page.error();
+    // The store has taken the second name of the bucket for a key, and would store each upload below that name.
+    return fail(Code::Refused, "the endpoint contains the bucket: remove the bucket's name from AWS_ENDPOINT_URL");
   }
   Result<> sync_directory(const std::string& /*path*/) override { return {}; }
 
   Result<std::unique_ptr<env::DirectoryLock>> lock(const std::string& directory) override {
     CHECK(!claim_, "a bucket has one lock");
     const std::string folder = TRY(folder_of(directory));
+    bucket_.wait_for_outages(false);  // an archiver reports an outage, and repeats its whole step
     claim_.emplace(bucket_, folder + "lock", fmt::format("{:016x} on {}", os::random_seed(), os::describe_host().name));
     TRY(claim_->take([this](const std::string& holder) {
       report_(fmt::format("waiting up to {} s to see whether the archiver {} still runs",
                           Claim::kAbandonedAfter / seconds(1), holder));
     }));
-    auto renewed = std::make_unique<RenewedClaim>(*claim_);
+    if (const Result<> proven = prove_store(bucket_, *claim_, report_); !proven) {
+      claim_->release();
+      return proven.error();
+    }
+    auto renewed = std::make_unique<RenewedClaim>(*claim_, report_);
     Result<> aborted = bucket_.abort_uploads(folder, ".full");
     if (aborted) aborted = bucket_.abort_uploads(folder, ".entries");
     if (!aborted) report_("unfinished uploads stay in the bucket: " + aborted.error().message);
@@ -175,6 +203,7 @@ class BucketDisk final : public env::Disk {
   Bucket bucket_;
   const std::string temporary_folder_;
   const std::function<void(const std::string&)> report_;
+  const bool endpoint_names_bucket_;
   std::optional<Claim> claim_;  // set before further threads use the disk
   std::mutex mutex_;            // for parts_
   std::map<std::string, std::shared_ptr<env::File>> parts_;
@@ -188,7 +217,8 @@ Result<std::unique_ptr<env::Disk>> open_bucket_disk(const std::string& url, cons
   const Settings settings = TRY(Settings::read(variables));
   std::unique_ptr<Transport> transport = TRY(make_curl_transport(settings.get("ca_bundle")));
   Bucket::Options options{bucket, settings.url_of_bucket(bucket), settings.region(), os::random_seed()};
-  return std::make_unique<BucketDisk>(std::move(options), std::move(transport), variables, std::move(report));
+  options.report = std::move(report);
+  return std::make_unique<BucketDisk>(options, std::move(transport), variables, settings.endpoint_names(bucket));
 }
 
 }  // namespace witan::buckets

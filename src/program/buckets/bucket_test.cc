@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 
@@ -9,6 +10,7 @@
 
 #include "foundation/env/testing/memory_disk.h"
 #include "program/buckets/claim.h"
+#include "program/buckets/store_checks.h"
 #include "program/buckets/testing/memory_store.h"
 
 namespace witan::buckets {
@@ -64,6 +66,8 @@ TEST(Claim, AbandonedClaimPassesOnAndItsHolderNotices) {
     World world{MemoryStore(seed)};
     world.store.fault_percent = 5;
     world.store.has_conditions = seed % 5 != 0;
+    world.store.wants_bare_etags = seed % 2 == 0;
+    if (seed % 3 == 0) world.store.most_versions = 2;
     ASSERT_TRUE(world.first.take(ignore_wait) && world.first.renew()) << seed;
     const Instant abandoned = world.store.now();
     ASSERT_TRUE(world.second.take(ignore_wait)) << seed;
@@ -76,13 +80,105 @@ TEST(Claim, AbandonedClaimPassesOnAndItsHolderNotices) {
 }
 
 TEST(Claim, RenewalJustBeforeTheTakeoverWins) {
+  for (uint64_t variant = 0; variant < 8; ++variant) {
+    World world;
+    world.store.wants_bare_etags = variant % 2 == 0;
+    world.store.most_versions = 1 + variant / 2;
+    ASSERT_TRUE(world.first.take(ignore_wait));
+    world.store.before_request = [&](const Request& request) {
+      EXPECT_TRUE(!request.body.contains("second") || world.first.renew());
+    };
+    EXPECT_FALSE(world.second.take(ignore_wait)) << variant;
+    EXPECT_TRUE(world.first.renew()) << variant;
+  }
+}
+
+TEST(Claim, LimitOfVersionsAndBareEtagsKeepEachWriteConditional) {
   World world;
-  ASSERT_TRUE(world.first.take(ignore_wait));
-  world.store.before_request = [&](const Request& request) {
-    EXPECT_TRUE(!request.body.contains("second") || world.first.renew());
+  world.store.wants_bare_etags = true;
+  world.store.most_versions = 3;
+  world.store.before_request = [](const Request& request) {
+    EXPECT_EQ(request.method == "PUT",
+              request.headers.contains("if-match") || request.headers.contains("if-none-match"));
   };
-  EXPECT_FALSE(world.second.take(ignore_wait));
-  EXPECT_TRUE(world.first.renew());
+  ASSERT_TRUE(world.first.take(ignore_wait));
+  for (int i = 0; i < 31; ++i) ASSERT_TRUE(world.first.renew());
+  world.first.release();
+  world.store.objects.erase("lock.1");
+  ASSERT_TRUE(world.second.take(ignore_wait));
+  EXPECT_EQ(world.second.key(), "lock.11");
+  EXPECT_EQ(world.store.now(), Instant());
+  EXPECT_FALSE(world.first.renew());
+}
+
+TEST(Bucket, ReadWaitsForAnOutageOnlyAfterAnAnswer) {
+  World world;
+  int lines = 0;
+  Bucket bucket({.name = "b", .url = "http://store", .report = [&](const std::string&) { ++lines; }}, world.store,
+                world.credentials);
+  bucket.wait_for_outages(true);
+  const auto time_of_read = [&](Duration outage, bool succeeds) {
+    const Instant begun = world.store.now();
+    world.store.down_until = begun + outage;
+    EXPECT_EQ(bucket.list("").has_value(), succeeds);
+    return world.store.now() - begun;
+  };
+  EXPECT_LE(time_of_read(seconds(60), false), seconds(3));
+  EXPECT_EQ(time_of_read(seconds(0), true), seconds(0));
+  EXPECT_LE(time_of_read(seconds(60), true), seconds(64));
+  EXPECT_TRUE(lines >= 4 && lines <= 6) << lines;
+  EXPECT_LE(time_of_read(seconds(3600), false), Bucket::kLongestOutage + seconds(4));
+}
+
+// Returns the error, or else the warning.
+std::string proof_with(const std::function<void(const Request&, Response&)>& change_answer) {
+  World world;
+  EXPECT_TRUE(world.first.take(ignore_wait));
+  world.store.change_answer = change_answer;
+  std::string warning;
+  const Result<> proven = prove_store(world.bucket, world.first, [&](const std::string& line) { warning = line; });
+  return proven ? warning : proven.error().message;
+}
+
+TEST(StoreChecks, ProofNamesEachFault) {
+  const auto range_with = [](const Response& own) {
+    return proof_with([&](const Request& request, Response& answer) {
+      if (request.headers.contains("range")) answer = own;
+    });
+  };
+  const Fields place{{"content-range", "bytes 1-8/23"}};
+  EXPECT_EQ(range_with({206, "itan arc", place}), "");
+  EXPECT_EQ(range_with({200, "itan arc", place}), "");
+  EXPECT_TRUE(range_with({200, "itan arc"}).contains("wrong bytes"));
+  EXPECT_TRUE(range_with({206, "witan ar", place}).contains("wrong bytes"));
+  EXPECT_TRUE(range_with({200, "witan archiver first\n2\n"}).starts_with("warning"));
+  const auto forbid_writes = [](const Request& request, Response& answer) {
+    if (request.method == "PUT") answer = {403};
+  };
+  EXPECT_TRUE(proof_with(forbid_writes).contains("overwrite its lock"));
+  const auto cache = [](const Request& request, Response& answer) {
+    if (request.url.ends_with("lock")) answer.body = "witan archiver first\n1\n";
+  };
+  EXPECT_TRUE(proof_with(cache).contains("the last write"));
+  const auto list_nothing = [](const Request& request, Response& answer) {
+    if (request.url.contains("list"))
+      answer.body = "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>";
+  };
+  EXPECT_TRUE(proof_with(list_nothing).contains("does not list"));
+}
+
+TEST(StoreChecks, ReadBackAcceptsOnlyEqualBytesAndWaitsForALateObject) {
+  World world;
+  env::testing::MemoryDisk disk;
+  disk.put("file", "abc");
+  const auto file = disk.open("file", env::OpenMode::Read).value();
+  for (const char* const stored : {"", "ab", "abd", "abcd"}) {
+    world.store.objects["a"] = stored;
+    EXPECT_FALSE(read_back(world.bucket, "a", *file)) << stored;
+  }
+  EXPECT_FALSE(read_back(world.bucket, "late", *file));
+  world.store.change_answer = [&](const Request&, Response&) { world.store.objects["late"] = "abc"; };
+  EXPECT_TRUE(read_back(world.bucket, "late", *file));
 }
 
 TEST(Claim, OutageCostsNoClaimAndAReleaseNeedsNoWait) {
@@ -106,6 +202,17 @@ TEST(BucketSettings, AddressesFollowTheEndpointAndTheName) {
     EXPECT_FALSE(parse_location(bad)) << bad;
   EXPECT_EQ(parse_section("[a]\nx=1\n[ b ] # c\ns3 =\n  x = 2\nY = p#=q ; old\n[c]\ny=4", "b"),
             (Fields{{"s3.x", "2"}, {"y", "p#=q"}}));
+}
+
+TEST(BucketSettings, SpellingsOfOtherToolsAreRead) {
+  EXPECT_EQ(parse_section("[profile  \"a b\"]\nregion: x\nu = h://i\n[profile 'a b']\nk: v=\n[profile a]\nz=1",
+                          "profile a b"),
+            (Fields{{"region", "x"}, {"u", "h://i"}, {"k", "v="}}));
+  EXPECT_EQ(Settings::read(variables_of({{"AWS_REGION", "x\r\n"}}))->region(), "x");
+  EXPECT_FALSE(Settings::read(variables_of({{"AWS_REGION", "x\ny"}})));
+  EXPECT_TRUE(Settings::read(variables_of({{"AWS_DEFAULT_PROFILE", "absent"}})));
+  EXPECT_FALSE(Settings::read(variables_of({{"AWS_DEFAULT_PROFILE", "absent"}, {"AWS_ACCESS_KEY_ID", ""}})));
+  EXPECT_TRUE(Settings::read(variables_of({{"AWS_ENDPOINT_URL", "http://b.store"}}))->endpoint_names("b"));
 }
 
 }  // namespace

@@ -23,7 +23,7 @@ Result<Credentials> credentials_of(std::string_view id, std::string_view secret,
   if (found.id.empty() || found.secret.empty()) {
     return fail(Code::Refused,
                 "no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a profile with these keys, or a web "
-                "identity");
+                "identity. Instance roles, container roles, SSO and credential_process are not supported");
   }
   if (std::ranges::all_of(found.id + found.session_token, [](char c) { return c > ' ' && c <= '~'; })) return found;
   return fail(Code::Refused, "the access key or the session token has a space or a control character");

@@ -2,7 +2,6 @@
 
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -17,40 +16,24 @@ namespace {
 
 // Most files of entries fit into the first range, and a caller that needs only the size loads little.
 constexpr uint64_t kFirstRange = 16 << 10;
+constexpr uint64_t kSecondRange = 2 << 20;  // bounds the memory of a preloaded file
 constexpr uint64_t kLaterRange = 8 << 20;
 
 class ObjectFile final : public env::File {
  public:
-  ObjectFile(Bucket& bucket, std::string key) : bucket_(bucket), key_(std::move(key)) {}
-
-  Result<> load(uint64_t offset, uint64_t length) {
-    Response range =
-        TRY(bucket_.call({"GET", key_, {}, {{"range", fmt::format("bytes={}-{}", offset, offset + length - 1)}}}));
-    const std::string place = range.header("content-range");  // "bytes FIRST-LAST/SIZE"
-    const bool is_whole = range.status == 200;
-    const uint64_t size =
-        is_whole ? range.body.size() : whole_text_as<uint64_t>(place.substr(place.find('/') + 1)).value_or(0);
-    const bool is_asked =
-        !range.body.empty() && place == fmt::format("bytes {}-{}/{}", offset, offset + range.body.size() - 1, size);
-    if (!is_whole && !is_asked) return refusal("the store has sent another range");
-    if (version_ && (*version_ != range.header("etag") || size != size_))
-      return refusal("it was replaced while it was read: try again");
-    version_ = range.header("etag");
-    size_ = size;
-    loaded_from_ = is_whole ? 0 : offset;
-    loaded_ = std::move(range.body);
-    return {};
-  }
+  ObjectFile(Bucket& bucket, std::string key, ObjectRange first)
+      : bucket_(bucket), key_(std::move(key)), first_(std::move(first)) {}
 
   Result<size_t> read_at(uint64_t offset, std::span<char> out) override {
     size_t done = 0;
-    for (uint64_t next = offset; done < out.size() && next < size_; next = offset + done) {
-      if (next < loaded_from_ || next - loaded_from_ >= loaded_.size()) TRY(load(next, kLaterRange));
-      done += loaded_.copy(out.data() + done, out.size() - done, next - loaded_from_);
+    for (uint64_t next = offset; done < out.size() && next < first_.object_size; next = offset + done) {
+      if (!first_.has(next) && !latest_.has(next)) TRY(load(next));
+      const ObjectRange& range = first_.has(next) ? first_ : latest_;
+      done += range.bytes.copy(out.data() + done, out.size() - done, next - range.offset);
     }
     return done;
   }
-  Result<uint64_t> size() override { return size_; }
+  Result<uint64_t> size() override { return first_.object_size; }
   Result<> sync() override { return {}; }
   Result<> write_at(uint64_t /*offset*/, std::span<const std::string_view> /*pieces*/) override {
     return refusal("it is read-only");
@@ -59,25 +42,50 @@ class ObjectFile final : public env::File {
   Result<> truncate(uint64_t /*size*/) override { return refusal("it is read-only"); }
 
  private:
+  Result<> load(uint64_t offset) {
+    ObjectRange range = TRY(read_range(bucket_, key_, offset, offset == kFirstRange ? kSecondRange : kLaterRange));
+    if (range.etag != first_.etag || range.object_size != first_.object_size)
+      return refusal("it was replaced while it was read: try again");
+    latest_ = std::move(range);
+    return {};
+  }
+
   Error refusal(std::string_view why) const {
     return {Code::Refused, fmt::format("{}: {}", bucket_.url_of(key_), why)};
   }
 
   Bucket& bucket_;
   const std::string key_;
-  std::optional<std::string> version_;  // none before the first range
-  uint64_t size_ = 0;
-  uint64_t loaded_from_ = 0;
-  std::string loaded_;
+  const ObjectRange first_;
+  ObjectRange latest_;
 };
 
 }  // namespace
 
+// The status does not tell a range from a whole object, because `rclone serve s3` sends both with 200.
+Result<ObjectRange> read_range(Bucket& bucket, const std::string& key, uint64_t offset, uint64_t length) {
+  Response answer =
+      TRY(bucket.call({"GET", key, {}, {{"range", fmt::format("bytes={}-{}", offset, offset + length - 1)}}}));
+  const std::string place = answer.header("content-range");  // "bytes FIRST-LAST/SIZE"
+  const std::string etag = answer.header("etag");
+  const uint64_t sent = answer.body.size();
+  const uint64_t size = whole_text_as<uint64_t>(place.substr(place.find('/') + 1)).value_or(0);
+  const bool is_whole = answer.status == 200 && (place.empty() || size == sent);
+  if (is_whole) return ObjectRange{0, std::move(answer.body), sent, etag};
+  if (sent == 0 || place != fmt::format("bytes {}-{}/{}", offset, offset + sent - 1, size))
+    return fail(Code::Refused, bucket.url_of(key) + ": the store has sent another range");
+  return ObjectRange{offset, std::move(answer.body), size, etag};
+}
+
 Result<std::unique_ptr<env::File>> open_object(Bucket& bucket, const std::string& key) {
-  auto file = std::make_unique<ObjectFile>(bucket, key);
-  const Result<> loaded = file->load(0, kFirstRange);
-  if (!loaded && loaded.error().code != Code::OutOfRange) return loaded.error();  // an empty object has no range
-  return file;
+  Result<ObjectRange> first = read_range(bucket, key, 0, kFirstRange);
+  if (!first && first.error().code != Code::OutOfRange) return first.error();  // an empty object has no range
+  return std::make_unique<ObjectFile>(bucket, key, first ? std::move(*first) : ObjectRange());
+}
+
+Result<> preload_object(env::File& file) {
+  TRY(env::read_up_to(file, kFirstRange, 1));
+  return {};
 }
 
 }  // namespace witan::buckets

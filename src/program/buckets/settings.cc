@@ -18,16 +18,33 @@ namespace witan::buckets {
 namespace {
 
 // A default file that cannot be opened counts as empty, because services often run with the HOME of another user.
-Result<std::string> read_settings_file(const Settings::Variables& variables, const std::string& variable,
-                                       const char* usual) {
-  std::string path = variables(variable);
+Result<std::string> read_settings_file(const Settings& settings, const std::string& variable, const char* usual) {
+  std::string path = settings.variable(variable);
   if (path.empty()) {
-    path = fmt::format("{}/.aws/{}", variables("HOME"), usual);
+    path = fmt::format("{}/.aws/{}", settings.variable("HOME"), usual);
     if (!os::Disk().open(path, env::OpenMode::Read)) return "";
   }
   Result<std::string> text = os::read_text_file(path);
   if (!text) return fail(Code::Refused, fmt::format("cannot read {}: {}", path, text.error().message));
   return text;
+}
+
+// Turns the title `profile  "a b"` into `profile a b`.
+std::string unquoted_title(std::string_view title) {
+  const size_t blank = std::min(title.find_first_of(" \t"), title.size());
+  std::string_view name = trimmed(title.substr(blank));
+  const bool is_quoted = name.size() >= 2 && name.front() == name.back() && (name.back() == '"' || name.back() == '\'');
+  if (is_quoted) name = name.substr(1, name.size() - 2);
+  return name.empty() ? std::string(title) : fmt::format("{} {}", title.substr(0, blank), name);
+}
+
+// merge() keeps the settings that are there already, so the file of the secrets has priority.
+Fields parse_profile(std::string_view secrets, std::string_view config, const std::string& name) {
+  Fields profile = parse_section(secrets, name);
+  profile.merge(parse_section(config, "profile " + name));
+  if (name == "default") profile.merge(parse_section(config, name));
+  if (profile.contains("services")) profile.merge(parse_section(config, "services " + profile.at("services")));
+  return profile;
 }
 
 }  // namespace
@@ -60,8 +77,12 @@ Fields parse_section(std::string_view text, std::string_view section) {
     if (line.empty() || line.starts_with('#') || line.starts_with(';')) continue;
     const size_t indent = whole.find_first_not_of(" \t");
     if (indent <= parent_indent) parent.clear();
-    if (line.starts_with('[')) is_inside = trimmed(line.substr(1, line.find(']') - 1)) == section;
-    const size_t equals = line.find('=');
+    if (line.starts_with('[')) {
+      const std::string_view title = trimmed(line.substr(1, line.find(']') - 1));
+      is_inside = title == section || unquoted_title(title) == section;
+      continue;
+    }
+    const size_t equals = line.find_first_of("=:");
     if (!is_inside || equals == std::string_view::npos) continue;
     const std::string name = absl::AsciiStrToLower(std::string(trimmed(line.substr(0, equals))));
     const std::string_view value = trimmed(line.substr(equals + 1));
@@ -76,23 +97,29 @@ Fields parse_section(std::string_view text, std::string_view section) {
 }
 
 Result<Settings> Settings::read(const Variables& variables) {
-  const std::string secrets = TRY(read_settings_file(variables, "AWS_SHARED_CREDENTIALS_FILE", "credentials"));
-  const std::string config = TRY(read_settings_file(variables, "AWS_CONFIG_FILE", "config"));
-  const std::string name = variables("AWS_PROFILE").empty() ? "default" : variables("AWS_PROFILE");
   Settings settings;
   settings.variables_ = variables;
-  // merge() keeps the settings that are there already.
-  settings.profile_ = parse_section(secrets, name);
-  settings.profile_.merge(parse_section(config, "profile " + name));
-  if (name == "default") settings.profile_.merge(parse_section(config, name));
-  settings.profile_.merge(parse_section(config, "services " + settings.of_profile("services")));
+  const std::string secrets = TRY(read_settings_file(settings, "AWS_SHARED_CREDENTIALS_FILE", "credentials"));
+  const std::string config = TRY(read_settings_file(settings, "AWS_CONFIG_FILE", "config"));
+  const std::string chooser = settings.variable("AWS_PROFILE").empty() ? "AWS_DEFAULT_PROFILE" : "AWS_PROFILE";
+  const std::string name = settings.variable(chooser).empty() ? "default" : settings.variable(chooser);
+  settings.profile_ = parse_profile(secrets, config, name);
   if (name != "default" && settings.profile_.empty()) {
-    return fail(Code::Refused, fmt::format("the files of AWS have no profile {}: check AWS_PROFILE", name));
+    // A stray AWS_DEFAULT_PROFILE must not stop a job that has its credentials in variables.
+    const bool has_credentials =
+        !settings.variable("AWS_ACCESS_KEY_ID").empty() || !settings.variable("AWS_WEB_IDENTITY_TOKEN_FILE").empty();
+    if (chooser == "AWS_PROFILE" || !has_credentials)
+      return fail(Code::Refused, fmt::format("the files of AWS have no profile {}: check {}", name, chooser));
+    settings.profile_ = parse_profile(secrets, config, "default");
   }
+  if (std::ranges::any_of(settings.region(), [](char c) { return absl::ascii_iscntrl(c); }))
+    return fail(Code::Refused, "the region has a line break or another control character: check AWS_REGION");
   const std::string endpoint = settings.own_endpoint("s3");
   if (endpoint.empty() || endpoint.starts_with("https://") || endpoint.starts_with("http://")) return settings;
   return fail(Code::Refused, fmt::format("the endpoint {} must begin with https:// or http://", endpoint));
 }
+
+std::string Settings::variable(const std::string& name) const { return std::string(trimmed(variables_(name))); }
 
 std::string Settings::get(const std::string& name) const {
   const std::string value = variable("AWS_" + absl::AsciiStrToUpper(name));
@@ -126,6 +153,11 @@ std::string Settings::url_of_bucket(const std::string& bucket) const {
   const bool is_in_host = style == "virtual" || (style != "path" && url.empty() && !bucket.contains('.'));
   if (url.empty()) url = "https://" + amazon_host("s3");
   return is_in_host ? url.insert(url.find("//") + 2, bucket + '.') : fmt::format("{}/{}", url, bucket);
+}
+
+bool Settings::endpoint_names(const std::string& bucket) const {
+  const std::string url = own_endpoint("s3") + '/';
+  return url.contains(fmt::format("/{}/", bucket)) || url.contains(fmt::format("//{}.", bucket));
 }
 
 std::string Settings::url_of_token_service() const {

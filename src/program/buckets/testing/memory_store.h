@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 #include <string_view>
 
@@ -23,11 +24,13 @@ class MemoryStore final : public Transport {
 
   Result<Response> send(const Request& request) override {
     before_request(request);
+    if (now_ < down_until) return fail(Code::Unavailable, "no connection");
     if (rng_.chance(fault_percent, 100)) return Response{503, "<Error><Code>SlowDown</Code></Error>"};
     const wire::Target target =
         wire::parse_target(request.url.substr(request.url.find("store") + 5)).value_or(wire::Target());
     Response response = target.path == "/" ? list(target) : serve(request, target);
     if (rng_.chance(fault_percent, 100)) return fail(Code::Unavailable, "the answer is lost");
+    change_answer(request, response);
     return response;
   }
   Instant now() override { return now_; }
@@ -36,6 +39,10 @@ class MemoryStore final : public Transport {
   Fields objects;
   uint64_t fault_percent = 0;
   bool has_conditions = true;
+  bool wants_bare_etags = false;  // as Ceph 16
+  uint64_t most_versions = UINT64_MAX;
+  Instant down_until;
+  std::function<void(const Request&, Response&)> change_answer = [](const Request&, Response&) {};
   std::function<void(const Request&)> before_request = [](const Request&) {};
 
  private:
@@ -63,12 +70,15 @@ class MemoryStore final : public Transport {
     if (target.has("uploadId")) return serve_upload(request, key);
     if (request.method == "GET") {
       if (!objects.contains(key)) return {404, "<Error><Code>NoSuchKey</Code></Error>"};
-      return {200, objects[key], {{"etag", version_of(key)}}};
+      return {200, objects[key], {{"etag", '"' + version_of(key) + '"'}}};
     }
     Fields headers = request.headers;
     const bool is_conditional = headers.contains("if-match") || headers.contains("if-none-match");
     if (is_conditional && !has_conditions) return {501};
+    if (versions_[key] >= most_versions) return {400, "<Error><Code>MaxVersionsExceeded</Code></Error>"};
+    if (!wants_bare_etags) std::erase(headers["if-match"], '"');
     if (is_conditional && headers["if-match"] != version_of(key)) return {412};
+    ++versions_[key];
     objects[key] = request.body;
     return {200};
   }
@@ -83,6 +93,7 @@ class MemoryStore final : public Transport {
 
   Rng rng_;
   Instant now_;
+  std::map<std::string, uint64_t> versions_;
 };
 
 }  // namespace witan::buckets

@@ -83,7 +83,7 @@ class ArchiveRun {
                    .report = std::bind_front(&ArchiveRun::report, this)}),
         retention_(arguments.duration("--keep", std::chrono::days(3))) {}
 
-  // When `end` is ready, copies the entries once more and returns.
+  // When `end` is ready, copies the entries once more, and fails if that copy fails.
   Result<> run(const std::future<void>& end) {
     TRY(archiver_.check_keys());
     Result<> result = follow_until(end);
@@ -114,11 +114,14 @@ class ArchiveRun {
                               (result.error().code == Code::Refused || result.error().code == Code::Invalid);
       const bool has_lost_lock = !result && is_bucket && result.error().code == Code::Exists;
       if (!result && (is_once || is_mistake || has_lost_lock)) return result;
+      if (is_last && !followed && !archiver_.is_current())
+        return fail(followed.error().code, "the archive may lack the last changes: " + followed.error().message);
       show_trouble(result);
       if (is_last || (is_once && !full_.valid() && !archiver_.wants_full())) return {};
       if (followed && !is_busy() && archiver_.wants_full()) start_full();
-      const Duration pause =
-          archiver_.is_complete() || !followed ? interval : std::min<Duration>(interval, usual_interval / 4);
+      const Duration pause = (archiver_.is_complete() && !is_once) || !followed
+                                 ? interval
+                                 : std::min<Duration>(interval, usual_interval / 4);
       is_last = end.wait_for(pause - (os::boot_now() - begun)) == std::future_status::ready;
     }
   }
@@ -279,6 +282,7 @@ constexpr std::string_view kArchiveHelp = R"(Examples:
       replays all files without a cluster; the exit code is 3 if one is damaged or missing
 
 The archiver needs `witan grant NAME --backup` or root, and during a full backup as much memory as a member.
+After a signal, the exit code is 0 only if the archive has all changes, so stop the archiver before the cluster.
 )";
 
 }  // namespace

@@ -1,13 +1,23 @@
 #include "program/cli/recovery/archive_reading.h"
 
 #include <fmt/format.h>
+#include <memory>
+#include <utility>
 #include "foundation/os/cluster_key.h"
 #include "foundation/os/loop.h"
+#include "program/buckets/read_ahead.h"
+#include "program/buckets/settings.h"
 
 namespace witan::cli {
 
 Result<archive::Folder> archive_folder(env::Disk& disk, const std::string& path, const std::string& key_file) {
   archive::Folder folder{disk, path};
+  if (buckets::is_bucket_url(path)) {
+    folder.read_ahead = [&disk](std::vector<std::string> paths) -> archive::OpenFile {
+      const auto files = std::make_shared<buckets::ReadAhead>(disk, std::move(paths));
+      return [files](const std::string& next) { return files->open(next); };
+    };
+  }
   if (key_file.empty()) return folder;
   const std::vector<os::ClusterKey> keys = TRY(os::read_cluster_keys(key_file));
   for (const os::ClusterKey& key : keys) folder.keys.emplace_back(key.secret.begin(), key.secret.end());
