@@ -127,6 +127,9 @@ FOUND_WITH_RECIPE_WITHIN = {
     "watch-sleeps-through-restore": (50, ["--restores"]),
     "founding-ignores-survivor": (50, ["--machines"]),
     "live-member-replaced": (50, ["--machines"]),
+    "copy-taken-for-move": (50, ["--machines"]),
+    "predecessor-serves": (50, ["--machines"]),
+    "drill-joins": (50, ["--machines"]),
 }
 
 

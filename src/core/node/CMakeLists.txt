@@ -22,6 +22,8 @@ witan_module(
           founding/verdict.cc founding/search.cc founding/server_report.cc consensus/admissions.cc
           consensus/pace_watch.cc consensus/pruning.cc consensus/member_finder.cc naming_log.cc
           founding/peer_messenger.cc founding/first_start.cc founding/origin.cc founding/arrival.cc
+          founding/lineage.cc founding/start_check.cc founding/drill.cc address_file.cc
+          consensus/inquiry.cc consensus/succession.cc consensus/vote_gate.cc consensus/seed_watch.cc
   HEADERS bootstrap.h caller.h calls.h change_listener.h client.h data_directory.h first_level.h identity.h
           member_change.h member_status.h membership.h node.h observer.h outcome.h requester.h state_client.h survivor.h
           api/local_client.h
@@ -45,7 +47,8 @@ witan_module(
           consensus/follower_watch.h founding/candidacy.h founding/verdict.h founding/search.h
           founding/server_report.h consensus/admissions.h consensus/pace_watch.h consensus/pruning.h
           consensus/member_finder.h naming_log.h founding/peer_messenger.h founding/first_start.h founding/origin.h
-          founding/arrival.h
+          founding/arrival.h founding/lineage.h founding/start_check.h founding/drill.h address_file.h
+          consensus/inquiry.h consensus/succession.h consensus/vote_gate.h consensus/seed_watch.h
   TESTS access_test.cc calls_test.cc change_test.cc data_directory_test.cc feature_level_test.cc first_level_test.cc
         lease_end_test.cc membership_test.cc node_test.cc requester_test.cc session_test.cc survivor_test.cc
         consensus/change_requests_test.cc consensus/cluster_clock_test.cc consensus/leader_stats_test.cc

@@ -51,6 +51,9 @@ struct CallFormat : MessageFormat {
     v.field(1, m.cluster_id);
     v.field(2, m.id);
     v.field(3, m.address);
+    v.field(4, m.starting_cluster);
+    v.field(5, m.starting_member);
+    v.field(6, m.incarnation);
   }
   static void fields(auto& v, Is<Applicant> auto& m) {
     v.field(1, m.name);

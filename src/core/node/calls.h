@@ -110,6 +110,10 @@ struct Inquirer {
   uint64_t cluster_id = 0;
   MemberId id;
   std::string address;
+  // A starting member asks about itself with only these fields, so that no release takes an address from a copy.
+  uint64_t starting_cluster = 0;
+  MemberId starting_member{};
+  uint64_t incarnation = 0;
 };
 peer::Call whereabouts_call(const Inquirer& sender);
 Result<Inquirer> decode_inquirer(std::string_view bytes);

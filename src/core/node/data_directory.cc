@@ -133,8 +133,9 @@ Result<> check_vacant(const Options& options, env::Disk& disk) {
   if (!names && names.error().code == Code::NotFound) return {};
   if (!names) return std::unexpected(names.error());
   // Files of an interrupted start or import, and of a new file system.
-  constexpr std::array<std::string_view, 9> kHarmless = {
-      "applied", "founding", "founding.tmp", "identity.tmp", "lock", "log", "lost+found", "restoring", "snapshots"};
+  constexpr std::array<std::string_view, 11> kHarmless = {"addresses",    "addresses.tmp", "applied",  "founding",
+                                                          "founding.tmp", "identity.tmp",  "lock",     "log",
+                                                          "lost+found",   "restoring",     "snapshots"};
   for (const std::string& name : *names) {
     if (name == "identity") {
       return fail(Code::Exists, fmt::format("the data directory {} already belongs to a member; name an empty one",
@@ -205,6 +206,7 @@ Result<Identity> create_member_from_backup(const Options& options, const DiskCon
   auto identity = make_initial_identity(options, make_uuid(rng));
   if (!identity) return identity;
   if (backup.takes_any_name && options.initial_cluster.size() == 1) identity->name.clear();
+  identity->lineage = backup.lineage;
   CHECK(backup.checksum.size() >= 8, "the backup has no checksum");
   identity->cluster_id = make_cluster_id(
       {identity->cluster_id, get_fixed64(backup.checksum.data()), static_cast<uint64_t>(backup.revision_bump)}, "");

@@ -22,6 +22,7 @@ struct DiskContext {
   env::Disk& disk;
   LogSink* log = nullptr;
   uint64_t seed = 0;  // for all random values: identities, the log's generations
+  WallTime now{};     // for the lineage of a recovered cluster
 };
 
 std::string log_directory(const Options& options);
@@ -66,6 +67,7 @@ struct Backup {
   // A single member then accepts the name of each start, because the dialects have different defaults.
   bool takes_any_name = false;
   store::RestorePlan plan{};
+  founding::Lineage lineage{};
 };
 // Initializes a vacant directory for one member of a new cluster whose state comes from a backup. Members that use the
 // same file, initial cluster, token, bump and hold form one cluster, because the cluster id is computed from all of

@@ -40,6 +40,7 @@ Result<std::optional<Identity>> read_identity(env::Disk& disk, const std::string
     return std::unexpected(damaged(path).error());
   }
   Identity identity;
+  Result<founding::Lineage> lineage = founding::Lineage();
   FieldReader r(body);
   while (r.next()) {
     switch (r.field()) {
@@ -51,10 +52,13 @@ Result<std::optional<Identity>> read_identity(env::Disk& disk, const std::string
       case 6: identity.known_members = r.bytes(); break;
       case 7: identity.name = r.bytes(); break;
       case 8: identity.removed = r.boolean(); break;
+      case 9: identity.copy_mark = r.fixed64(); break;
+      case 10: lineage = founding::decode_lineage(r.bytes()); break;
       default: break;
     }
   }
-  if (!r.ok()) return std::unexpected(damaged(path).error());
+  if (!r.ok() || !lineage) return std::unexpected(damaged(path).error());
+  identity.lineage = std::move(*lineage);
   return std::optional<Identity>(std::move(identity));
 }
 
@@ -69,6 +73,8 @@ Result<> write_identity(env::Disk& disk, const std::string& directory, const Ide
   w.bytes(6, identity.known_members);
   w.bytes(7, identity.name);
   w.uint(8, identity.removed ? 1 : 0);
+  if (identity.copy_mark != 0) w.fixed64(9, identity.copy_mark);
+  if (identity.lineage != founding::Lineage()) w.bytes(10, encode_lineage(identity.lineage));
   std::string head(kMagic);
   put_fixed32(head, crc32c(body));
   return env::replace_file(disk, directory, directory + "/identity", head + body);

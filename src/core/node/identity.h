@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "core/node/founding/lineage.h"
 #include "core/raft/types.h"
 #include "foundation/base/result.h"
 #include "foundation/env/disk.h"
@@ -22,7 +23,9 @@ struct Identity {
   std::string initial_configuration;
   // Joiners only: the member list that the member received (encode_members). It is used until the log has a newer one.
   std::string known_members;
-  bool removed = false;  // the member was removed from the cluster, so the directory cannot be used any more
+  bool removed = false;    // the member was removed from the cluster, so the directory cannot be used any more
+  uint64_t copy_mark = 0;  // not 0: the directory was found to be a copy, and may not run (core M19)
+  founding::Lineage lineage{};
 
   friend bool operator==(const Identity&, const Identity&) = default;
 };

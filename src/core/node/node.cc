@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "core/node/address_file.h"
 #include "core/node/api/local_client.h"
 #include "core/node/bootstrap.h"
 #include "core/node/calls.h"
@@ -12,6 +13,7 @@
 #include "core/node/consensus/snapshot_transfer.h"
 #include "core/node/data_directory.h"
 #include "core/node/first_level.h"
+#include "core/node/founding/start_check.h"
 #include "core/node/identity.h"
 #include "core/node/membership.h"
 #include "core/node/naming_log.h"
@@ -87,6 +89,11 @@ struct Node::Core {
   std::unique_ptr<Consensus> consensus;
   std::optional<Remote<ConsensusPort>> to_consensus;
   std::unique_ptr<peer::Peers> peers;
+  const uint64_t incarnation = Rng(environment.seed).fork("process").next() | 1;  // never 0, as peer::Hello demands
+  bool has_run = false;
+  std::optional<founding::StartCheck> start_check;
+  bool is_published = false;  // the membership has this member's present address
+  Task displaced;
   ClientId clients = 0;  // made so far
   Task ready;
   Function<void(Error)> removed;
@@ -94,6 +101,9 @@ struct Node::Core {
   Core(Options o, Environment w) : options(std::move(o)), environment(w), logger(w.log, "node") {}
   Result<> recover();
   void on_removed();
+  void on_original(const env::Address& original);
+  void displace();
+  void make_peers(Rng rng);
   void expect_replay(const AppliedState& applied, const raft::Initial& initial);
   Result<raft::Initial> open_log(const raft::SnapshotMeta& snapshot);
   void make_snapshots(std::shared_ptr<wal::SnapshotFiles> files, uint64_t newest_bytes);
@@ -128,6 +138,7 @@ Result<> Node::Core::recover() {
   }
   make_snapshots(files, bytes);
   auto initial = TRY(open_log(meta));
+  has_run = initial.hard_state.term > raft::Term(1);
   const auto applied = read_applied_state(environment.disk, options.data_dir, identity.cluster_id);
   TRY(settle_first_level(
       store, {.snapshots = *files, .entries = initial.entries, .applied = applied, .written_at = options.written_at}));
@@ -159,6 +170,19 @@ void Node::Core::on_removed() {
   environment.state_loop.post(
       [told = on_loop(environment.loop, std::exchange(removed, {})),
        error = removed_error(identity, options.data_dir)]() mutable { told(std::move(error)); });
+}
+
+// A member that has served at its recorded address is never the copy, and only tries its connection again.
+void Node::Core::on_original(const env::Address& original) {
+  if (is_published && consensus->has_known_leader()) return;
+  if (!start_check || identity.copy_mark != 0 || !start_check->is_copy_of(original.text())) return;
+  if (const Result<> marked = start_check->mark_as_copy_of(original.text()); !marked)
+    logger.error("the data directory cannot be marked as a copy: {}", marked.error().message);
+  displace();
+}
+
+void Node::Core::displace() {
+  if (displaced) environment.loop.post(std::exchange(displaced, Task()));
 }
 
 void Node::Core::make_snapshots(std::shared_ptr<wal::SnapshotFiles> files, uint64_t newest_bytes) {
@@ -244,7 +268,12 @@ ConsensusOptions Node::Core::consensus_options() {
                         .id = identity.member},
                 .seeds = options.seeds,
                 .names = environment.names,
-                .invites = options.has_cluster_file};
+                .invites = options.has_cluster_file,
+                .yields = options.has_cluster_file,
+                .ignored_successor = options.ignored_successor,
+                .election = options.election};
+  out.finder.own.lineage = complete_lineage(identity.lineage, !state->store().restore().skipped.spans.empty());
+  out.on_successor = [this] { displace(); };
   if (!identity.initial_configuration.empty()) out.finder.own.founders = first_members_of(identity);
   out.on_configuration = [this](const raft::Configuration& configuration) {
     std::vector<MemberInfo> members = list_members(configuration);
@@ -269,15 +298,7 @@ void Node::Core::assemble(raft::Initial initial, std::unique_ptr<store::Store> s
   consensus = std::make_unique<Consensus>(std::move(for_consensus), std::move(initial), environment.loop, *log,
                                           *transfer, to_state, rng.fork("raft"), Logger(&consensus_log, "node"));
   to_consensus.emplace(environment.state_loop, environment.loop, *consensus);
-  peer::Options peer_options;
-  peer_options.has_cluster_file = options.has_cluster_file;
-  peer_options.self.cluster_id = identity.cluster_id;
-  peer_options.self.feature_level = store::kFeatureLevel;
-  peer_options.self.member = identity.member;
-  peer_options.self.directory_uuid = identity.directory_uuid;
-  if (auto address = env::parse_address(options.peer_url)) peer_options.self.reached_at = std::move(*address);
-  peers = std::make_unique<peer::Peers>(std::move(peer_options), environment.loop, environment.network,
-                                        rng.fork("peer"), *consensus, Logger(&consensus_log, "peer"));
+  make_peers(rng.fork("peer"));
   consensus->connect(*peers);
   state->connect(*to_consensus, *replay_check);
   transfer->connect(*consensus, *peers);
@@ -294,6 +315,29 @@ void Node::Core::assemble(raft::Initial initial, std::unique_ptr<store::Store> s
     peers->measure(page);
   });
   environment.metrics->add(environment.state_loop, [this](env::MetricPage& page) { state->measure(page); });
+}
+
+void Node::Core::make_peers(Rng rng) {
+  peer::Options peer_options;
+  peer_options.has_cluster_file = options.has_cluster_file;
+  peer_options.self.cluster_id = identity.cluster_id;
+  peer_options.self.feature_level = store::kFeatureLevel;
+  peer_options.self.member = identity.member;
+  peer_options.self.directory_uuid = identity.directory_uuid;
+  if (auto address = env::parse_address(options.peer_url)) peer_options.self.reached_at = std::move(*address);
+  peer_options.self.incarnation = incarnation;
+  peer_options.move_timeout = std::min(options.election, peer_options.connect_timeout);
+  peer_options.last_addresses = read_last_addresses(environment.disk, options.data_dir);
+  peers = std::make_unique<peer::Peers>(std::move(peer_options), environment.loop, environment.network, rng, *consensus,
+                                        Logger(&consensus_log, "peer"));
+  peers->on_original([this](const env::Address& original) { on_original(original); });
+  peers->on_move([this](const peer::LastAddresses& addresses) {
+    auto write = [&disk = environment.disk, directory = options.data_dir, addresses, lines = logger] {
+      const Result<> written = write_last_addresses(disk, directory, addresses);
+      if (!written) lines.warn("the addresses of the other members are not stored: {}", written.error().message);
+    };
+    environment.file_worker.run(std::move(write), [] {});
+  });
 }
 
 std::vector<peer::PeerRecord> Node::Core::known_peers() const {
@@ -355,6 +399,16 @@ std::vector<MemberId> Node::other_members() const {
   return others;
 }
 
+void Node::check_start(Function<void(const std::string&)> on_wait, Function<void(Result<>)> done) {
+  Core& core = *core_;
+  founding::StartCheck::Parts parts{core.options,     core.environment, core.consensus->finder_options(),
+                                    *core.peers,      core.identity,    core.consensus->configuration(),
+                                    core.incarnation, core.has_run};
+  core.start_check.emplace(std::move(parts), std::move(on_wait), std::move(done));
+}
+
+void Node::on_displaced(Task displaced) { core_->displaced = std::move(displaced); }
+
 Result<> Node::start() {
   if (!core_->options.peer_listen.host.empty()) {
     const Result<> listening = core_->peers->listen(core_->options.peer_listen);
@@ -368,6 +422,7 @@ Result<> Node::start() {
   core_->consensus->when_removed([core = core_.get()] { core->on_removed(); });
   core_->consensus->start();
   core_->consensus->publish(core_->own_record(), [core = core_.get()] {
+    core->is_published = true;
     if (!core->ready) return;
     core->environment.state_loop.post(
         [core, ready = on_loop(core->environment.loop, std::exchange(core->ready, Task()))]() mutable {

@@ -35,9 +35,11 @@ struct Options {
   std::string zookeeper;                 // "host:port", shown to ZooKeeper clients; empty: ZooKeeper is not served
 
   MemberWishes wishes;
-  std::set<std::string> seeds;    // "host:port" of the peer ports that know where the members are (core M1f)
-  bool has_cluster_file = false;  // as in MemberRecord
-  bool leaves_when_slow = true;   // core M14
+  std::set<std::string> seeds;     // "host:port" of the peer ports that know where the members are (core M1f)
+  bool has_cluster_file = false;   // as in MemberRecord
+  bool leaves_when_slow = true;    // core M14
+  uint64_t cleared_copy_mark = 0;  // core M19
+  uint64_t ignored_successor = 0;  // core M20
 
   // Used only if the data directory is empty.
   struct Initial {
@@ -128,6 +130,13 @@ class Node {
   // Creates a Client for an API loop; call it before start(). Destroy the Client on `loop` or after `loop` has stopped.
   std::unique_ptr<Client> make_client(env::Loop& loop);
 
+  // Finds out whether this directory is a copy, or its cluster was replaced (core M19, M20). Call it before start(), on
+  // the environment's `loop`. `done` runs later, when the member may start, and so perhaps never; its errors are those
+  // of the disk. Until then `on_wait` gets the reasons of a wait that needs an operator.
+  void check_start(Function<void(const std::string&)> on_wait, Function<void(Result<>)> done);
+  // Runs at most once, if the member learns only after start() that it must not run. The process should call stop(),
+  // and begin again with open() and check_start(), which gives the reason.
+  void on_displaced(Task displaced);
   // Listens for peers and starts consensus. Call it on the environment's `loop`. Errors: the peer address cannot be
   // used.
   Result<> start();

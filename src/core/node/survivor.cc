@@ -69,9 +69,13 @@ raft::Index last_applied(const std::optional<AppliedState>& applied, const std::
   return entry != entries.end() && entry->term == applied->term ? entry->index : raft::Index(0);
 }
 
-enum class Entries : uint8_t { All, Committed };
+bool has_other_voters(const Survivor& survivor) {
+  return std::ranges::any_of(survivor.configuration.members, [&](const raft::Member& member) {
+    return member.id != survivor.identity.member && survivor.configuration.is_voter(member.id);
+  });
+}
 
-Result<> read_state(const Options& options, const DiskContext& context, Entries wanted, Survivor& survivor) {
+Result<> read_state(const Options& options, const DiskContext& context, MemberProcess process, Survivor& survivor) {
   ReadOnlyDisk disk(context.disk);
   auto files = TRY(wal::SnapshotFiles::open(disk, snapshot_directory(options), Logger(context.log, "snapshot")));
   auto newest = TRY(load_newest(*files));
@@ -81,7 +85,7 @@ Result<> read_state(const Options& options, const DiskContext& context, Entries 
     meta = std::move(newest->meta);
     survivor.store = std::move(newest->store);
   }
-  const wal::Tail tail = wanted == Entries::All ? wal::Tail::Final : wal::Tail::Growing;
+  const wal::Tail tail = process == MemberProcess::Stopped ? wal::Tail::Final : wal::Tail::Growing;
   auto log = TRY(wal::recover(disk, log_directory(options), meta.index, Logger(context.log, "log"), tail));
   if (log.state.segments.empty()) {
     return fail(Code::Corrupt,
@@ -105,7 +109,10 @@ Result<> read_state(const Options& options, const DiskContext& context, Entries 
       {.snapshots = *files, .entries = log.entries, .applied = applied, .written_at = options.written_at}));
   const raft::Index committed = std::max(survivor.hard_state.commit, last_applied(applied, log.entries));
   for (const raft::Entry& entry : log.entries) {
-    if (wanted == Entries::Committed && entry.index > committed) break;
+    // The log of the only voter is a quorum.
+    const bool is_confirmed = entry.index <= committed || !has_other_voters(survivor);
+    if (!is_confirmed && process == MemberProcess::Running) break;
+    if (!is_confirmed && entry.kind == raft::EntryKind::Command) ++survivor.unconfirmed;
     TRY(apply(entry, survivor));
     if (applied && applied->index == entry.index && applied->term == entry.term) {
       TRY(compare_replay(*applied, survivor.store->digest(), options.data_dir));
@@ -149,21 +156,23 @@ Result<Survivor> read_survivor(const std::string& data_dir, const DiskContext& c
   Survivor survivor;
   survivor.lock = TRY(lock_directory(options, context.disk));
   survivor.identity = std::move(identity);
-  TRY(read_state(options, context, Entries::All, survivor));
+  TRY(read_state(options, context, MemberProcess::Stopped, survivor));
   return survivor;
 }
 
-Result<std::unique_ptr<store::Store>> read_committed_state(const std::string& data_dir, const DiskContext& context) {
+Result<StateCopy> copy_state(const std::string& data_dir, const DiskContext& context, MemberProcess process) {
   Survivor member;
   member.identity = TRY(identity_of_member(data_dir, context));
   if (member.identity.removed) return removed_error(member.identity, data_dir);
   const auto applied = read_applied_state(context.disk, data_dir, member.identity.cluster_id);
-  TRY(read_state(in_directory(data_dir), context, Entries::Committed, member));
+  TRY(read_state(in_directory(data_dir), context, process, member));
   if (applied && member.last_index < applied->index) {
     return fail(Code::Corrupt, fmt::format("the log in {} ends before the applied entry {}: use another member",
                                            data_dir, applied->index));
   }
-  return std::move(member.store);
+  // A joiner that has received no entry yet has no list of members.
+  const bool is_alone = member.configuration.is_voter(member.identity.member) && !has_other_voters(member);
+  return StateCopy{std::move(member.store), member.identity.cluster_id, !is_alone, member.unconfirmed};
 }
 
 Result<Identity> create_cluster_from_survivor(const std::string& data_dir, const DiskContext& context,
@@ -179,6 +188,9 @@ Result<Identity> create_cluster_from_survivor(const std::string& data_dir, const
   identity.cluster_id = Rng(context.seed).fork("cluster").next();
   identity.initial_configuration.clear();
   identity.known_members.clear();
+  identity.copy_mark = 0;  // the original belongs to another cluster from now on
+  const founding::Lineage former = complete_lineage(identity.lineage, !survivor.store->restore().skipped.spans.empty());
+  identity.lineage = lineage_after_recovery(former, survivor.identity.cluster_id, context.now);
   TRY(survivor.store->begin_cluster(identity.cluster_id, revision_bump, plan));
   raft::Configuration configuration = single_member(survivor.configuration, *self, survivor.store->largest_stamp());
   // The snapshot gets the index after the last entry. A start prefers a snapshot that is newer than the log, and clears

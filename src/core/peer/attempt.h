@@ -3,6 +3,7 @@
 
 #include <expected>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "core/peer/codec.h"
@@ -36,10 +37,15 @@ class Attempt final : public Disposable, private Link::Owner {
   void on_frame(const Frame& frame) override;
   void on_lost(std::string_view why) override;
   void on_welcome(std::string_view payload);
+  // Accepts or refuses the callee, or else starts a check after which this function runs again (core M19).
+  void judge_callee();
+  void on_original(std::string_view payload);
   void finish(AttemptResult outcome);
 
   Context& context_;
+  const env::Address address_;
   Greeting greeting_;
+  std::optional<Hello> answer_;  // of the Welcome
   Function<void(AttemptResult)> done_;
   std::unique_ptr<Link> link_;
   env::TimerId deadline_ = 0;

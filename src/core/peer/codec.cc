@@ -112,6 +112,7 @@ struct PeerFormat : MessageFormat {
     v.fixed64(8, m.hello.target);
     v.field(9, m.hello.directory_uuid);
     v.field(10, m.reached_at);
+    v.field(11, m.hello.incarnation);
   }
   static void fields(auto& v, Is<CallFrame> auto& m) {
     v.field(1, m.id);

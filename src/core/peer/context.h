@@ -75,6 +75,8 @@ struct Traffic {
   env::DurationHistogram round_trips;  // of pings on the control connection
 };
 
+class MoveCheck;
+
 struct Context {
   Options options;
   env::Loop& loop;
@@ -87,6 +89,9 @@ struct Context {
   std::map<MemberId, SeenAddresses> seen_addresses = {};
   std::map<MemberId, Traffic> traffic = {};
   Function<void(const Hello&)> on_hello = {};
+  Function<void(const LastAddresses&)> on_move = {};
+  Function<void(const env::Address&)> on_original = {};
+  MoveCheck* moves = nullptr;          // set after construction, because it uses this object
   raft::Levels levels = {};            // of this member
   LogThrottle tls_warnings = {};       // about callers that use TLS although this member does not
   LogThrottles refusal_warnings = {};  // about connections that this member refused

@@ -26,8 +26,9 @@ enum class FrameType : uint8_t {
   SnapshotAck = 12,
   SnapshotDone = 13,
   Removed = 14,
+  Original = 15,
 };
-inline constexpr FrameType kLastFrameType = FrameType::Removed;
+inline constexpr FrameType kLastFrameType = FrameType::Original;
 
 // Length, checksum, type.
 inline constexpr size_t kFrameHeader = 9;

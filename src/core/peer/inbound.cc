@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "core/peer/handshake.h"
+#include "core/peer/move_check.h"
 
 namespace witan::peer {
 namespace {
@@ -52,6 +53,7 @@ void Inbound::check(Instant now) {
   const Duration age = now - state_since_;
   switch (state_) {
     case State::Handshake:
+    case State::Checking:
       if (age >= context_.options.handshake_timeout) close("no handshake in time");
       return;
     case State::Refused:
@@ -98,7 +100,7 @@ void Inbound::recheck() {
   if (const auto why = reason_to_refuse()) close(*why);
 }
 
-void Inbound::refuse(const std::string& why) {
+void Inbound::refuse(const std::string& why, const std::optional<env::Address>& original) {
   state_ = State::Refused;
   state_since_ = context_.loop.now();
   if (context_.refusal_warnings.should_log(from(), why, state_since_)) {
@@ -109,7 +111,9 @@ void Inbound::refuse(const std::string& why) {
   const Hello& self = context_.options.self;
   const bool removed = context_.removed.contains(from()) && caller_.hello.cluster_id == self.cluster_id &&
                        caller_.hello.target == self.member;
-  link_.send(make_frame(removed ? FrameType::Removed : FrameType::Refuse, why));
+  const bool reads_original = caller_.hello.incarnation != 0;  // earlier releases do not know that frame
+  link_.send(original && reads_original ? make_frame(FrameType::Original, original->text())
+                                        : make_frame(removed ? FrameType::Removed : FrameType::Refuse, why));
   link_.close_after_flush();
 }
 
@@ -117,7 +121,29 @@ void Inbound::on_hello(std::string_view payload) {
   Result<Greeting> caller = decode_greeting(payload);
   if (!caller) return close(caller.error().message);
   caller_ = std::move(*caller);
+  judge_caller();
+}
+
+void Inbound::judge_caller() {
   if (const auto why = reason_to_refuse()) return refuse(*why);
+  if (context_.moves->is_credible(caller_.hello, proven_address())) return accept();
+  state_ = State::Checking;
+  auto checked = [this](const std::optional<env::Address>& original) {
+    if (state_ != State::Checking) return;
+    original ? refuse(describe_copy(from(), *original), original) : judge_caller();
+  };
+  context_.moves->find_original(from(), caller_.hello.incarnation, guard_.wrap(checked));
+}
+
+// The Hello alone proves nothing, because a copy with the settings of its original announces the original's address.
+std::optional<env::Address> Inbound::proven_address() const {
+  const Result<env::Address> remote = env::parse_address(link_.remote());
+  const std::optional<env::Address>& announced = caller_.hello.reached_at;
+  return remote && announced && remote->host == announced->host ? announced : std::nullopt;
+}
+
+void Inbound::accept() {
+  context_.moves->believe(caller_.hello);
   if (!owner_.admit(*this)) return refuse("too many connections of unknown or joining members; try again later");
   state_ = State::Accepted;
   state_since_ = context_.loop.now();

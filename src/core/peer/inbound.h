@@ -40,7 +40,7 @@ class Inbound final : public Disposable, private Link::Owner {
   void send_reply(const raft::Message& message);
 
   uint64_t id() const { return id_; }
-  bool in_handshake() const { return state_ == State::Handshake; }
+  bool in_handshake() const { return state_ == State::Handshake || state_ == State::Checking; }
   bool is_accepted() const { return state_ == State::Accepted; }
   // For accepted connections only.
   Purpose purpose() const { return caller_.purpose; }
@@ -52,6 +52,7 @@ class Inbound final : public Disposable, private Link::Owner {
  private:
   enum class State : uint8_t {
     Handshake,  // the Hello is not received yet
+    Checking,   // the former addresses of the caller are asked (core M19)
     Accepted,
     Refused,  // the reason is being sent
     Closed,
@@ -61,8 +62,14 @@ class Inbound final : public Disposable, private Link::Owner {
   void on_frame(const Frame& frame) override;
   void on_lost(std::string_view why) override { close(why); }
   void on_hello(std::string_view payload);
+  // Accepts or refuses the caller, or else starts a check after which this function runs again.
+  void judge_caller();
+  // The caller's announced address, if the connection comes from its host.
+  std::optional<env::Address> proven_address() const;
+  void accept();
   std::optional<std::string> reason_to_refuse() const;
-  void refuse(const std::string& why);
+  // `original` is the address of another process of the caller's member, if that is the reason.
+  void refuse(const std::string& why, const std::optional<env::Address>& original = std::nullopt);
   void on_message(std::string_view payload);
   void on_call(std::string_view payload);
   void refuse_call(uint64_t call, std::string why);

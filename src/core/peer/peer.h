@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <expected>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -38,7 +39,13 @@ struct Hello {
   MemberId target;  // the member that the caller wants to reach; 0 when joining
   std::string directory_uuid;
   std::optional<env::Address> reached_at;  // the sender's own peer address, if it knows one
+  uint64_t incarnation = 0;                // random at each start of the sender; 0: a release before 0.5.0
 };
+
+// The address that each other member has announced last (core M19).
+using LastAddresses = std::map<MemberId, env::Address>;
+// Gets the address at which another process answers as the member in question, or nullopt if no such process answers.
+using OriginalCallback = Function<void(const std::optional<env::Address>&)>;
 
 // A member's record in the membership.
 struct PeerRecord {
@@ -112,6 +119,8 @@ struct Options {
   size_t snapshot_window_bytes = size_t{1} << 20;  // sent, but not acknowledged as written
   Duration snapshot_timeout = seconds(120);        // a snapshot without progress for this time is cancelled
   bool has_cluster_file = false;                   // an outdated address in a record is corrected without an operator
+  Duration move_timeout = seconds(1);              // the silence at a former address after which a move is believed
+  LastAddresses last_addresses = {};               // from before this start
 };
 
 class Peers {
@@ -162,6 +171,14 @@ class Peers {
   void measure(env::MetricPage& page) const;
   // Sets a callback for each Hello of a known member. The leader records the feature level and directory UUID in it.
   void on_hello(Function<void(const Hello&)> callback);
+
+  // Asks the former addresses of `member` whether a process other than `incarnation` runs as that member (core M19).
+  // `done` runs later, within Options::move_timeout. It is dropped if too many such questions are open.
+  void find_original(MemberId member, uint64_t incarnation, OriginalCallback done);
+  // Sets a callback for each believed move. Its argument belongs in the Options of the next start.
+  void on_move(Function<void(const LastAddresses&)> callback);
+  // Sets a callback for each refusal by a member that has found another process with this member's identity.
+  void on_original(Function<void(const env::Address&)> callback);
 
  private:
   struct Core;

@@ -8,6 +8,7 @@
 #include "core/peer/context.h"
 #include "core/peer/inbound.h"
 #include "core/peer/joiner.h"
+#include "core/peer/move_check.h"
 #include "core/peer/outbound.h"
 #include "core/peer/snapshot_sender.h"
 #include "foundation/base/check.h"
@@ -34,6 +35,7 @@ Priority priority_of(const raft::Message& message) {
 struct Peers::Core final : private Inbound::Owner {
   Core(Options options, env::Loop& loop, env::Network& network, Rng rng, Handler& handler, Logger log)
       : context{std::move(options), loop, network, rng, handler, std::move(log)} {
+    context.moves = &moves;
     schedule_tick();
   }
   ~Core() { context.loop.cancel(tick_timer); }
@@ -75,6 +77,7 @@ struct Peers::Core final : private Inbound::Owner {
   }
 
   Context context;
+  MoveCheck moves{context};
   env::TimerId tick_timer = 0;
   std::unique_ptr<env::Listener> listener;
   std::map<MemberId, Peer> peers;
@@ -241,6 +244,7 @@ void Peers::set_members(std::vector<PeerRecord> members, const std::vector<Membe
   for (const MemberId id : before) {
     if (core.context.find(id) != nullptr) continue;
     core.drop(id);
+    core.moves.forget(id);
     core.context.seen_addresses.erase(id);
     core.context.traffic.erase(id);
   }
@@ -338,5 +342,15 @@ void Peers::measure(env::MetricPage& page) const {
 }
 
 void Peers::on_hello(Function<void(const Hello&)> callback) { core_->context.on_hello = std::move(callback); }
+
+void Peers::find_original(MemberId member, uint64_t incarnation, OriginalCallback done) {
+  core_->moves.find_original(member, incarnation, std::move(done));
+}
+
+void Peers::on_move(Function<void(const LastAddresses&)> callback) { core_->context.on_move = std::move(callback); }
+
+void Peers::on_original(Function<void(const env::Address&)> callback) {
+  core_->context.on_original = std::move(callback);
+}
 
 }  // namespace witan::peer

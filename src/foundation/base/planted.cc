@@ -139,6 +139,11 @@ constexpr std::array kBugs = {
             "Empty founders found a cluster although a member of their former cluster answers."},
     BugInfo{Bug::LiveMemberReplaced, "live-member-replaced",
             "An empty server replaces the member of its name although that member answers."},
+    BugInfo{Bug::CopyTakenForMove, "copy-taken-for-move",
+            "A member believes a peer at a new address, although the peer still answers at its former address."},
+    BugInfo{Bug::PredecessorServes, "predecessor-serves",
+            "A member that has started without a network votes before it has asked its seeds for a successor."},
+    BugInfo{Bug::DrillJoins, "drill-joins", "A server that rehearses a restore joins the running cluster."},
 };
 
 }  // namespace

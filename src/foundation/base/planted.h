@@ -80,6 +80,9 @@ enum class Bug : uint8_t {
   WatchSleepsThroughRestore,
   FoundingIgnoresSurvivor,
   LiveMemberReplaced,
+  CopyTakenForMove,
+  PredecessorServes,
+  DrillJoins,
 };
 
 struct BugInfo {

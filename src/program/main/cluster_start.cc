@@ -1,6 +1,7 @@
 #include "program/main/cluster_start.h"
 
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -10,6 +11,7 @@
 #include "core/node/founding/origin.h"
 #include "core/node/survivor.h"
 #include "foundation/os/disk.h"
+#include "foundation/os/interfaces.h"
 #include "foundation/os/log.h"
 #include "foundation/os/machine.h"
 #include "foundation/wire/json.h"
@@ -33,10 +35,12 @@ Result<> issue_own_certificates(config::Config& config) {
                                            wire::time_text(valid.end)));
   }
   config.tls.clients.files.issue = [cluster, valid]() -> Result<std::string> {
+    std::set<std::string> hosts(cluster.certificate_hosts.begin(), cluster.certificate_hosts.end());
+    for (const os::InterfaceAddress& one : os::network_interfaces()) hosts.insert(one.address);
     // The common name is not the member's name, which may also be that of a user.
     const os::CertificateRequest request{.kind = os::CertificateRequest::Kind::Member,
                                          .name = "Witan member",
-                                         .hosts = cluster.certificate_hosts,
+                                         .hosts = {hosts.begin(), hosts.end()},
                                          .begin = valid.begin,
                                          .end = {os::wall_time().ms + cluster.certificate_lifetime / milliseconds(1)}};
     const os::CertifiedKey made = TRY(os::make_certificate(request, &cluster.file->signer()));
@@ -116,7 +120,7 @@ Result<BackupReader> prepare_cluster_start(config::Config& config) {
   // A container may get a new host name with its old volume.
   if (!config.cluster.has_name && !identity->name.empty()) config.name = identity->name;
   const auto log = os::make_log_sink({.format = config.log_format, .level = config.log_level});
-  TRY(recover_at_start(config, *identity, {disk, log.get(), os::random_seed()}));
+  TRY(recover_at_start(config, *identity, {disk, log.get(), os::random_seed(), os::wall_time()}));
   return reader;
 }
 

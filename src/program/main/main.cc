@@ -4,7 +4,9 @@
 #include <cstdio>
 #include <cstdlib>
 #include <exception>
+#include <filesystem>
 #include <string>
+#include <system_error>
 #include <vector>
 
 #include <fmt/format.h>
@@ -61,7 +63,7 @@ Result<std::string> read_file(const std::string& path) {
 int run_offline(const Invocation& invocation) {
   os::Disk disk;
   const auto log = os::make_log_sink({.level = LogLevel::Warn});
-  const node::DiskContext context{.disk = disk, .log = log.get(), .seed = os::random_seed()};
+  const node::DiskContext context{.disk = disk, .log = log.get(), .seed = os::random_seed(), .now = os::wall_time()};
   Function<void(std::string_view)> write = cli::print_output;
   Result<> done;
   if (invocation.import_zookeeper) {
@@ -79,7 +81,7 @@ int run_offline(const Invocation& invocation) {
     cli::print_error("witan: " + done.error().message);
     return 1;
   }
-  return std::fflush(stdout) == 0 && std::ferror(stdout) == 0 ? 0 : 1;
+  return 0;
 }
 
 int print_failure(const Error& error) {
@@ -90,7 +92,7 @@ int print_failure(const Error& error) {
 int print_report(const Result<std::string>& report) {
   if (!report) return print_failure(report.error());
   cli::print_output(*report);
-  return std::fflush(stdout) == 0 ? 0 : 1;
+  return 0;
 }
 
 int make_certificates(CertCommand command) {
@@ -130,13 +132,23 @@ int make_key(const MakeKey& options) {
   if (options.path.empty()) {
     if (os::is_unterminated_key_file("/proc/self/fd/1")) std::fputc('\n', stdout);  // `witan key >> FILE`
     std::fputs(os::make_cluster_key().c_str(), stdout);
-    return std::fflush(stdout) == 0 ? 0 : 1;
+    return 0;
   }
   const Result<> done = os::write_cluster_key(options.path);
   return done ? 0 : print_failure(done.error());
 }
 
-int run(std::vector<std::string> words) {
+// Exit code 0 promises the whole output. A pipe is exempt, because a reader that has left has all that it wants.
+int with_output_checked(int exit_code) {
+  const bool is_written = std::fflush(stdout) == 0 && std::ferror(stdout) == 0;
+  std::error_code ignored;
+  const bool is_pipe = std::filesystem::is_fifo("/proc/self/fd/1", ignored);
+  if (exit_code != 0 || is_written || is_pipe) return exit_code;
+  return print_failure(
+      {Code::Io, "cannot write to standard output: the command has run, but its output is incomplete"});
+}
+
+config::ConfigSources sources_of_process() {
   config::ConfigSources sources{.environment = environment,
                                 .read_file = read_file,
                                 .list = [](const std::string& path) { return os::Disk().list(path); },
@@ -147,7 +159,10 @@ int run(std::vector<std::string> words) {
   for (const std::string& variable : os::environment_with({})) {
     sources.variables.push_back(variable.substr(0, variable.find('=')));
   }
-  const Invocation invocation = read_command_line(std::move(words), sources);
+  return sources;
+}
+
+int run_command(const Invocation& invocation, config::ConfigSources& sources) {
   std::fputs(invocation.text.c_str(), invocation.exit_code == 0 ? stdout : stderr);
   if (invocation.import_zookeeper || invocation.import_etcd || invocation.restore || invocation.recover) {
     return run_offline(invocation);
@@ -156,12 +171,19 @@ int run(std::vector<std::string> words) {
   if (invocation.client) return cli::run(*invocation.client);
   if (invocation.make_key) return make_key(*invocation.make_key);
   if (invocation.cert) return make_certificates(*invocation.cert);
-  if (invocation.consul) return run_consul(*invocation.consul, sources);
-  if (invocation.etcd) return run_etcd(*invocation.etcd, sources);
   if (invocation.check) return run_check(*invocation.check, sources);
   if (invocation.word) return print_report(ask_word(*invocation.word, sources));
   if (invocation.import_consul) return cli::import_consul(*invocation.import_consul);
-  if (!invocation.serve) return invocation.exit_code;
+  return invocation.exit_code;
+}
+
+int run(std::vector<std::string> words) {
+  config::ConfigSources sources = sources_of_process();
+  const Invocation invocation = read_command_line(std::move(words), sources);
+  for (const std::string& line : invocation.warnings) cli::print_error(line);
+  if (invocation.consul) return run_consul(*invocation.consul, sources);
+  if (invocation.etcd) return run_etcd(*invocation.etcd, sources);
+  if (!invocation.serve) return with_output_checked(run_command(invocation, sources));
   return invocation.serve->cluster.file ? serve_with_cluster_file(*invocation.serve) : serve(*invocation.serve);
 }
 

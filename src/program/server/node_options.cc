@@ -48,7 +48,10 @@ std::set<std::string> seeds_of(const config::Config& config) {
   std::vector<env::Address> addresses;
   if (config.cluster.file) addresses = config.cluster.file->seeds;
   if (config.founding) addresses = config.founding->seeds;
-  for (const config::NamedAddress& member : config.initial_cluster) addresses.push_back(member.address);
+  for (const config::NamedAddress& member : config.initial_cluster) {
+    // By default the list has this server, which must not make a drill look like a seed (core M21).
+    if (!config.cluster.file || member.address != config.peer_advertise) addresses.push_back(member.address);
+  }
   std::set<std::string> seeds;
   for (const env::Address& address : addresses) seeds.insert(address.text());
   return seeds;
@@ -76,6 +79,8 @@ node::Options node_options(const config::Config& config) {
   out.wishes = wishes_of(config);
   if (config.peer_listen) out.seeds = seeds_of(config);
   out.has_cluster_file = config.cluster.file.has_value();
+  out.cleared_copy_mark = config.cluster.cleared_copy_mark;
+  out.ignored_successor = config.cluster.ignored_successor;
   out.leaves_when_slow = config.slow_leader_handover;
   if (!config.cluster.file) out.token = config.initial_cluster_token;
   out.max_feature_level = config.max_feature_level;

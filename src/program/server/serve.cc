@@ -23,6 +23,7 @@
 #include "core/node/node.h"
 #include "foundation/base/rng.h"
 #include "foundation/env/metrics.h"
+#include "foundation/env/timer.h"
 #include "foundation/os/connection_counts.h"
 #include "foundation/os/disk.h"
 #include "foundation/os/loop.h"
@@ -46,11 +47,14 @@
 #include "program/server/member_console.h"
 #include "program/server/member_links.h"
 #include "program/server/members_file.h"
+#include "program/server/network_wait.h"
+#include "program/server/network_watcher.h"
 #include "program/server/node_options.h"
 #include "program/server/process.h"
 #include "program/server/reloader.h"
 #include "program/server/secure_networks.h"
 #include "program/server/several_addresses.h"
+#include "program/server/stray_cluster_variable.h"
 #include "program/server/token_exchange.h"
 #include "program/server/version.h"
 #include "program/server/zookeeper_info.h"
@@ -101,7 +105,7 @@ class MemberProcess {
         metrics_(&machine_) {}
 
   int run(const BackupReader& read_backup);
-  // True if the cluster has removed this member of a cluster file, and the process should wait for a new admission.
+  // True if this member has lost its place in the cluster, and the process should begin again and wait for a place.
   bool waits_for_readmission() const { return waits_for_readmission_; }
 
  private:
@@ -109,6 +113,9 @@ class MemberProcess {
   using Targets = std::vector<env::AcceptTarget>;  // one for each API loop
 
   Result<> open_node(const BackupReader& read_backup);
+  founding::Entrance::Parts waiting_parts() {
+    return {loop_, environment_, internal_port_, networks_.clients(ClientPort::Etcd), supervisor_};
+  }
   Result<> prepare(const node::Options& options);
   Result<> start();
   void make_api_loops();
@@ -223,10 +230,6 @@ int MemberProcess::run(const BackupReader& read_backup) {
   Result<std::vector<std::string>> secrets = read_mesh_secrets(config_, log_);
   if (!secrets) return fail_with(secrets.error());
   mesh_secrets_ = std::move(*secrets);
-  for (const auto& listen : {config_.peer_listen, config_.etcd_listen, config_.zookeeper.listen,
-                             config_.zookeeper.admin_listen, config_.consul.listen, config_.consul.dns_listen}) {
-    if (listen && !listen->host.contains('/')) os::wait_for_own_name(*listen, log_);
-  }
   if (const auto opened = open_node(read_backup); !opened) return fail_with(opened.error());
   for (const std::string& directory : config_.replaced_dirs) {
     if (const auto noted = supersede_export(disk_, directory, config_.data_dir); !noted)
@@ -237,14 +240,22 @@ int MemberProcess::run(const BackupReader& read_backup) {
       return fail_with(marked.error());
   }
   if (!node_) return 0;
+  const Result<bool> has_place = founding::await_place(config_, *node_, waiting_parts());
+  if (!has_place) fatal_ = has_place.error();
   signals_.emplace(loop_, [this](int number) { on_signal(number); }, Reloader::takes_hangup(config_, supervisor_));
-  loop_.post([this] {
+  loop_.post([this, may_start = has_place.value_or(false)] {
+    if (!may_start) return end(0);
     if (auto started = start(); !started) {
       fatal_ = std::move(started.error());
       end(1);
     }
   });
+  env::Timer restart(loop_);
+  supervisor_.restart().watch(restart, [this] {
+    if (!stopping_) begin_to_stop();
+  });
   os::PooledLoop(pool_, loop_).wait();
+  restart.cancel();
   signals_.reset();
   token_exchange_.reset();
   members_file_.reset();
@@ -264,9 +275,7 @@ int MemberProcess::run(const BackupReader& read_backup) {
 // Leaves `node_` null if a signal ends the wait for other servers.
 Result<> MemberProcess::open_node(const BackupReader& read_backup) {
   if (config_.cluster.file) {
-    const bool has_arrived = TRY(founding::arrive(
-        config_, options_, {loop_, environment_, internal_port_, networks_.clients(ClientPort::Etcd), supervisor_},
-        read_backup));
+    const bool has_arrived = TRY(founding::arrive(config_, options_, waiting_parts(), read_backup));
     if (has_arrived) node_ = TRY(node::Node::open(options_, environment_));
     return {};
   }
@@ -453,6 +462,7 @@ void MemberProcess::add_registry() {
     parts.pages = console_.pages();
     parts.process.leave = [this, &loop](auto done) {
       loop.post([done = std::move(done)]() mutable { done(Result<>()); });
+      supervisor_.restart().forbid();
       loop_.post([this] {
         if (!stopping_) begin_to_stop();
       });
@@ -538,6 +548,11 @@ Result<> MemberProcess::start() {
     end(1);
   });
   node_->on_removed([this](const Error& error) { on_removed(error); });
+  node_->on_displaced([this] {
+    if (stopping_) return;
+    waits_for_readmission_ = true;
+    begin_to_stop();
+  });
   console_.start(*node_, *api_loops_.back(), {metrics_, access_.options(), options_.client_memory});
   TRY(add_access_setup());
   TRY(serve_apis());
@@ -612,9 +627,10 @@ void MemberProcess::on_signal(int number) {
       if (!config_.tls.is_used()) log_.warn("SIGHUP has no effect, because the registry is off");
     });
   }
-  if (stopping_) std::_Exit(128 + number);
+  if (stopping_ && !supervisor_.restart().is_due()) std::_Exit(128 + number);
+  supervisor_.restart().forbid();
   log_.info("signal {}: stopping (a second one ends the process at once)", number);
-  begin_to_stop();
+  if (!stopping_) begin_to_stop();
 }
 
 // As in etcd, the exit code is 0, so that a supervisor does not start the removed member again.
@@ -625,6 +641,7 @@ void MemberProcess::on_removed(const Error& error) {
     return begin_to_stop();
   }
   log_.warn("{}", entrance_.after_removal(error));
+  if (!config_.cluster.file) supervisor_.restart().forbid();
   // A server that was removed while it was down joins at its next start, so its supervisor should start it again.
   if (entrance_.setup().address && !ready_) exit_code_ = 1;
   if (!stopping_) begin_to_stop();
@@ -635,7 +652,9 @@ void MemberProcess::on_removed(const Error& error) {
 void MemberProcess::begin_to_stop() {
   stopping_ = true;
   os::kill_process_after(kForceAfterS);
-  notify(waits_for_readmission_ ? "STATUS=removed" : "STOPPING=1\nSTATUS=stopping");
+  // systemd kills a service that has reported STOPPING and keeps running.
+  if (!supervisor_.restart().is_due())
+    notify(waits_for_readmission_ ? "STATUS=removed" : "STOPPING=1\nSTATUS=stopping");
   listeners_.clear();
   loop_.call_at(loop_.now() + kLongestStop, [this] {
     log_.warn("stopping takes too long; the remaining connections are closed");
@@ -657,6 +676,38 @@ void MemberProcess::end(int exit_code) {
   loop_.stop();
 }
 
+int run_process(const config::Config& config, SecureNetworks& networks, const Supervisor& supervisor, LogSink& log,
+                const BackupReader& read_backup) {
+  if (config.client_agent) return run_client_agent(config, networks, supervisor, log);
+  for (;;) {
+    MemberProcess process(config, networks, supervisor, log);
+    const int exit_code = process.run(read_backup);
+    if (exit_code != 0 || !process.waits_for_readmission()) return exit_code;
+    os::kill_process_after(0);
+  }
+}
+
+// Many parts keep the advertised address, so all of them are made again when that address changes.
+Result<int> run_at_each_address(config::Config config, const Supervisor& supervisor, LogSink& sink,
+                                const BackupReader& read_backup) {
+  const Logger log(&sink, "server");
+  for (;;) {
+    if (Reloader::takes_hangup(config, supervisor)) std::signal(SIGHUP, SIG_IGN);  // until the process can reload
+    std::unique_ptr<SecureNetworks> networks;
+    NetworkWatcher watcher(config, supervisor.restart(), log);
+    const bool has_network = wait_for_network(config, supervisor, log);
+    if (has_network) networks = TRY(SecureNetworks::open(config, sink));
+    if (has_network && config.tls.clients.files.issue) watcher.keep_current(networks->certificates());
+    const int exit_code = has_network ? run_process(config, *networks, supervisor, sink, read_backup) : 0;
+    const std::string address = watcher.stop();
+    if (exit_code != 0 || !supervisor.restart().is_due()) return exit_code;
+    networks.reset();
+    os::kill_process_after(0);
+    supervisor.restart().clear();
+    TRY(move_to_address(config, address));
+  }
+}
+
 }  // namespace
 
 int serve(const config::Config& config, const BackupReader& read_backup) {
@@ -665,19 +716,14 @@ int serve(const config::Config& config, const BackupReader& read_backup) {
   if (config.client_agent) log_options.waiting_lines /= 16;  // saves 3 MB on each machine
   const auto log = os::make_log_sink(log_options);
   const Supervisor supervisor(Logger(log.get(), "server"));
-  if (Reloader::takes_hangup(config, supervisor)) std::signal(SIGHUP, SIG_IGN);  // until the process can reload
-  const auto networks = SecureNetworks::open(config, *log);
-  if (!networks) {
-    Logger(log.get(), "server").error("{}", networks.error().message);
-    return 1;
+  const Logger server_log(log.get(), "server");
+  if (const Result<> safe = check_stray_cluster_variable(config); !safe) {
+    server_log.error("{}", safe.error().message);
+    return 2;
   }
-  if (config.client_agent) return run_client_agent(config, **networks, supervisor, *log);
-  for (;;) {
-    MemberProcess process(config, **networks, supervisor, *log);
-    const int exit_code = process.run(read_backup);
-    if (exit_code != 0 || !process.waits_for_readmission()) return exit_code;
-    os::kill_process_after(0);
-  }
+  const Result<int> exit_code = run_at_each_address(config, supervisor, *log, read_backup);
+  if (!exit_code) server_log.error("{}", exit_code.error().message);
+  return exit_code.value_or(1);
 }
 
 }  // namespace witan::server

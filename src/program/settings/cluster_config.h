@@ -32,6 +32,8 @@ struct ClusterConfig {
   std::string restore_log_dir;             // dataLogDir, if restore_from is a dataDir of ZooKeeper
   std::set<std::string> restore_founders;  // empty: those of the file
   std::optional<Duration> hold_writes;
+  uint64_t cleared_copy_mark = 0;  // also without a cluster file
+  uint64_t ignored_successor = 0;
   // Derived from the seeds, for clients that follow the membership.
   std::vector<std::string> names_for_etcd_clients;
   bool hides_zookeeper_ips = false;

@@ -55,6 +55,14 @@ Parsed<void> set_recovery(Config& config, std::string_view text) {
       "expected the survivor's name, a colon, and the id of the cluster as `witan status` prints it");
 }
 
+template <uint64_t ClusterConfig::* kId>
+Parsed<void> set_logged_id(Config& config, std::string_view text) {
+  config.cluster.*kId = whole_text_as<uint64_t>(text, 16).value_or(0);
+  if (config.cluster.*kId == 0)
+    return std::unexpected("expected the hexadecimal id that the log of the waiting server names");
+  return {};
+}
+
 Parsed<void> set_hold_at_start(Config& config, std::string_view text) {
   const Duration hold = TRY(parse_duration(text));
   if (hold < milliseconds(1) || hold > seconds(3600)) return std::unexpected("expected 1ms to 1h");
@@ -97,6 +105,13 @@ constexpr Setting kClusterSettings[] = {
      "with --cluster, after the loss of a majority: the member NAME replaces the cluster with this id, once (default: "
      "none)",
      set_recovery},
+    {"ignore-successor", "CLUSTER",
+     "with --cluster: serve although a recovery or restore has replaced this cluster by the one with this id (default: "
+     "none)",
+     set_logged_id<&ClusterConfig::ignored_successor>},
+    {"clear-copy-mark", "MARK",
+     "run a data directory that was marked as the copy of a member; the log names the mark (default: none)",
+     set_logged_id<&ClusterConfig::cleared_copy_mark>},
     {"restore-from", "PATH",
      "with --cluster: a founding starts from this backup or archive (also s3://), snapshot of etcd, or dataDir of "
      "ZooKeeper (default: none)",
@@ -143,15 +158,37 @@ void prefer_lasting_addresses(Config& config) {
   }
 }
 
+// Replaces the chosen host of a member that has passed check(), and keeps the addresses that settings have named.
+Result<> replace_chosen_host(Config& config, const std::string& host) {
+  const env::Address former = *config.peer_advertise;
+  config.peer_advertise->host = host;
+  for (NamedAddress& member : config.initial_cluster) {
+    if (member.address == former) member.address = *config.peer_advertise;
+  }
+  const auto for_zookeeper = advertised_address(config.zookeeper.listen, host, false);
+  if (for_zookeeper && !config.given.contains("zookeeper-advertise")) config.zookeeper.advertise = for_zookeeper;
+  const auto for_etcd = advertised_address(config.etcd_listen, host, false);
+  if (for_etcd && !config.given.contains("etcd-advertise")) config.etcd_advertise = {*for_etcd};
+  return {};
+}
+
+OwnAddress own_address_of_member(const std::vector<env::Address>& seeds, const ConfigSources& sources) {
+  Result<std::string> host = choose_own_address(seeds, sources);
+  if (!host) host.error().message += ": set --cluster-advertise if this lasts";
+  const auto choose = [seeds, sources](const std::string& routed) {
+    return choose_own_address(seeds, sources, routed);
+  };
+  return {.host = host, .others = seeds, .choose = choose, .apply = replace_chosen_host};
+}
+
 // Chooses one host for all ports that have no advertised address yet: --cluster-advertise, or else the host of the peer
 // port, or else, if that host is a wildcard, this machine's address towards the seeds.
 Result<> set_advertised_addresses(Config& config, const ConfigSources& sources) {
   const bool is_explicit = !config.cluster.advertise.empty();
   std::string host = is_explicit ? config.cluster.advertise : config.peer_advertise.value_or(*config.peer_listen).host;
   if (env::Address{host}.is_wildcard()) {
-    const Result<std::string> chosen = choose_own_address(config.cluster.file->seeds, sources);
-    if (!chosen) return fail(Code::Invalid, chosen.error().message + ": set --cluster-advertise");
-    host = *chosen;
+    config.own_address = own_address_of_member(config.cluster.file->seeds, sources);
+    host = config.own_address->host.value_or(kUnchosenHost);
   }
   if (!config.peer_advertise) config.peer_advertise = advertised_address(config.peer_listen, host, is_explicit);
   if (!config.zookeeper.advertise)
@@ -160,6 +197,11 @@ Result<> set_advertised_addresses(Config& config, const ConfigSources& sources) 
   if (config.etcd_advertise.empty() && etcd) config.etcd_advertise = {*etcd};
   const bool seeds_are_local = std::ranges::all_of(config.cluster.file->seeds, &env::Address::is_loopback);
   if (!env::Address{host}.is_loopback() || seeds_are_local) return {};
+  if (config.own_address) {  // the seeds are names of this machine, which has no other address yet
+    config.own_address->host =
+        fail(Code::Invalid, "the seeds resolve only to loopback: set --cluster-advertise if this lasts");
+    return {};
+  }
   return fail(
       Code::Invalid,
       fmt::format("the seeds cannot reach this member at the loopback address {}: listen on another address", host));
@@ -188,7 +230,8 @@ void secure_client_ports(Config& config, const ConfigSources& sources) {
        {config.etcd_listen, config.zookeeper.listen, config.zookeeper.advertise, config.consul.listen}) {
     if (address && !address->is_wildcard()) hosts.push_back(address->host);
   }
-  for (const os::InterfaceAddress& one : sources.interfaces()) hosts.push_back(one.address);
+  // Each certificate also gets the addresses that the machine has when the certificate is issued.
+  std::erase(hosts, kUnchosenHost);
   std::ranges::sort(hosts);
   hosts.erase(std::ranges::unique(hosts).begin(), hosts.end());
 }
@@ -234,6 +277,13 @@ Result<std::string> choose_own_address(const std::vector<env::Address>& others, 
   return fail(Code::Invalid,
               fmt::format("this machine has {} addresses for other machines, and no route to {} shows the right one",
                           all.size(), others.front().host));
+}
+
+Result<std::string> choose_own_address(const std::vector<env::Address>& others, ConfigSources sources,
+                                       const std::string& routed) {
+  sources.own_address_towards = [&routed](const std::string&) { return routed; };
+  sources.is_same_host = nullptr;
+  return choose_own_address(others, sources);
 }
 
 Result<Config> defaults_with_cluster_file(const Config& given, const ConfigSources& sources) {

@@ -25,6 +25,8 @@ Consensus::Consensus(ConsensusOptions options, raft::Initial initial, env::Loop&
 void Consensus::start() {
   peers_->set_levels(options_.levels);
   finder_.emplace(options_.finder, driver_, *peers_, *this, logger_);
+  gate_.emplace(options_.finder, driver_, *peers_, options_.on_successor);
+  seeds_.emplace(options_.finder, driver_, *peers_, logger_);
   driver_.start();
   on_configuration(driver_.raft().configuration());
   driver_.feed(raft::Wake{});
@@ -87,6 +89,8 @@ void Consensus::on_raft_status(const raft::Status& before, const raft::Status& n
       logger_.info("following leader {} in term {}", now.leader, now.term);
     }
   }
+  if (before.leader != now.leader) seeds_->set_serving(now.leader != kNoMember);
+  if (now.leader != kNoMember) gate_->on_leader();
   if (before.role != raft::Role::Leader && now.role == raft::Role::Leader) leader_stats_.restart(loop_.now());
   transfer_.on_raft_status(before, now);
   proposals_.on_raft_status(before, now);
@@ -172,6 +176,7 @@ void Consensus::measure(env::MetricPage& page) const {
       "On the leader: the time for which entries have waited without an acknowledgement of a member."};
   constexpr env::Metric kSpare{"witan_member_is_spare", Gauge, "1 while this member waits to replace a voter."};
   const auto in_seconds = [](Duration span) { return std::chrono::duration<double>(span).count(); };
+  if (seeds_) seeds_->measure(page);
   page.add(kDiskWait, in_seconds(log_.busy_for()));
   page.add(kDurable, static_cast<double>(driver_.raft().durable_index().value));
   for (const MemberInfo& member : list_members(configuration())) {
@@ -236,7 +241,7 @@ void Consensus::on_call(MemberId from, peer::Call call, peer::Responder respond)
     case CallKind::AskMembers: return membership_.answer_members(from, std::move(respond));
     case CallKind::Join: return membership_.answer_join(from, call, std::move(respond));
     case CallKind::Admit: return admissions_.answer(from, call, std::move(respond));
-    case CallKind::Whereabouts: return respond(finder_->answer(call));
+    case CallKind::Whereabouts: return finder_->answer(call, seeds_->served(), std::move(respond));
     case CallKind::Pace: return respond(encode_pace(pace_.own()));
     case CallKind::Report:
       if (reporter_) return reporter_(std::move(respond));
@@ -268,7 +273,7 @@ void Consensus::on_message(raft::Envelope envelope) {
     first_level_heard_ = levels.first;
     state_.post(&StatePort::on_first_level, levels.first);
   }
-  driver_.feed(raft::Receive{std::move(envelope)});
+  gate_->receive(std::move(envelope));
 }
 
 void Consensus::on_unreachable(MemberId to) {

@@ -16,6 +16,8 @@
 //   Pruning             removes the members that the operator no longer wants
 //   PaceWatch           whether the leader alone is slow
 //   MemberFinder        finds members that have moved
+//   VoteGate            delays the first election until the seeds have shown no successor
+//   SeedWatch           notices another cluster at the seeds
 //   ClusterClock        the stamps of entries
 //   MemberLevels        the feature levels of the other members
 #pragma once
@@ -45,7 +47,9 @@
 #include "core/node/consensus/pruning.h"
 #include "core/node/consensus/raft_driver.h"
 #include "core/node/consensus/record_publisher.h"
+#include "core/node/consensus/seed_watch.h"
 #include "core/node/consensus/snapshot_port.h"
+#include "core/node/consensus/vote_gate.h"
 #include "core/node/membership.h"
 #include "core/node/observer.h"
 #include "core/node/ports/consensus_port.h"
@@ -73,6 +77,7 @@ struct ConsensusOptions {
   bool leaves_when_slow = true;
   PaceWatch::ProcessorTime processor_time = nullptr;
   std::function<void(const raft::Configuration&)> on_configuration;
+  std::function<void()> on_successor;  // the member must yield (core M20)
 };
 
 class Consensus final : public peer::Handler, public ConsensusPort, private RaftHandler {
@@ -96,6 +101,8 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
   // See Node::on_token_uses().
   void on_token_uses(Function<Blob(MemberId, std::string_view)> answer) { token_uses_ = std::move(answer); }
   const raft::Configuration& configuration() const { return driver_.raft().configuration(); }
+  bool has_known_leader() const { return seeds_ && seeds_->served(); }
+  const FinderOptions& finder_options() const { return options_.finder; }
   // Reports that no other member can connect to this one.
   void set_unreachable() { membership_.set_unreachable(); }
   void set_wanted(WantedNames names) { wanted_ = std::move(names); }
@@ -191,6 +198,8 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
   Admissions admissions_{{driver_, followers_, membership_, *this, wanted_, logger_}};
   Pruning pruning_{{driver_, followers_, membership_, *this, wanted_, logger_}};
   std::optional<MemberFinder> finder_;  // from start() on
+  std::optional<VoteGate> gate_;        // likewise
+  std::optional<SeedWatch> seeds_;      // likewise
 
   bool wrong_release_ = false;       // see MemberLevels::check_release(); all messages are dropped
   bool stalled_ = false;             // the disk of the log does not respond, and this was logged

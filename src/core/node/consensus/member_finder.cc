@@ -1,6 +1,7 @@
 #include "core/node/consensus/member_finder.h"
 
 #include <algorithm>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -8,16 +9,21 @@
 #include "core/node/membership.h"
 
 namespace witan::node {
-namespace {
 
-// The address that the member has published last. Empty if the member has no peer port.
-std::string newest_address_of(const MemberRecord& record) {
+std::string newest_address_of(const raft::Member& member) {
+  const MemberRecord record = record_of(member);
   const bool is_listed = record.moved_to.empty() && !record.peer_urls.empty();
   const Result<env::Address> address = env::parse_address(is_listed ? record.peer_urls.front() : record.moved_to);
   return address ? address->text() : "";
 }
 
-}  // namespace
+std::set<std::string> seeds_without_names(const FinderOptions& options) {
+  std::set<std::string> addresses;
+  std::ranges::copy_if(options.seeds, std::inserter(addresses, addresses.end()), [](const std::string& seed) {
+    return env::is_ip_address(env::parse_address(seed).value_or(env::Address()).host);
+  });
+  return addresses;
+}
 
 MemberFinder::MemberFinder(const FinderOptions& options, RaftDriver& driver, peer::Peers& peers, peer::Handler& handler,
                            Logger log)
@@ -26,14 +32,15 @@ MemberFinder::MemberFinder(const FinderOptions& options, RaftDriver& driver, pee
   if (!options.seeds.empty()) search_later();
 }
 
-Blob MemberFinder::answer(const peer::Call& call) {
+void MemberFinder::answer(const peer::Call& call, std::optional<founding::ServedSpan> served, peer::Responder respond) {
   const Result<Inquirer> caller = decode_inquirer(call.payload.view());
-  if (!caller) return encode_refusal(caller.error());
+  if (!caller) return respond(encode_refusal(caller.error()));
   founding::ServerReport report = options_.own;
+  report.served = served;
   report.clock = driver_.loop().wall();
   for (const raft::Member& member : driver_.raft().configuration().members) {
     const MemberRecord record = record_of(member);
-    const std::string address = newest_address_of(record);
+    const std::string address = newest_address_of(member);
     if (!address.empty()) report.members.push_back({member.id, {address, record.name, record.directory_uuid}});
   }
   if (caller->cluster_id == report.cluster_id) {
@@ -43,7 +50,12 @@ Blob MemberFinder::answer(const peer::Call& call) {
     if (const Result<env::Address> address = env::parse_address(caller->address))
       peers_.suggest_address(caller->id, *address);
   }
-  return Blob(encode_report(report));
+  if (caller->starting_cluster != report.cluster_id) return respond(Blob(encode_report(report)));
+  auto checked = [report, respond = std::move(respond)](const std::optional<env::Address>& original) mutable {
+    if (original) report.original = original->text();
+    respond(Blob(encode_report(report)));
+  };
+  peers_.find_original(caller->starting_member, caller->incarnation, std::move(checked));
 }
 
 void MemberFinder::search_later() {
@@ -56,13 +68,11 @@ void MemberFinder::search() {
   std::set<std::string> addresses;
   for (const raft::Member& member : driver_.raft().configuration().members) {
     if (member.id == driver_.self()) continue;
-    if (is_lost || !peers_.connected(member.id)) addresses.insert(newest_address_of(record_of(member)));
+    if (is_lost || !peers_.connected(member.id)) addresses.insert(newest_address_of(member));
   }
   if (!is_lost && addresses.empty()) return search_later();
   addresses.merge(std::exchange(heard_of_, {}));
-  std::ranges::copy_if(options_.seeds, std::inserter(addresses, addresses.end()), [](const std::string& seed) {
-    return env::is_ip_address(env::parse_address(seed).value_or(env::Address()).host);
-  });
+  addresses.merge(seeds_without_names(options_));
   resolver_.resolve(options_.seeds, [this, addresses](std::set<std::string> resolved) mutable {
     resolved.merge(addresses);
     ask(std::move(resolved));

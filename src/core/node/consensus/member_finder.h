@@ -4,6 +4,8 @@
 // empty server learns that its cluster exists. The answers are only hints for connections, and change no membership.
 #pragma once
 
+#include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -22,7 +24,15 @@ struct FinderOptions {
   std::set<std::string> seeds;
   env::NameService* names = nullptr;
   bool invites = false;  // a leader asks, too, while a member is silent: that server may be about to found again
+  bool yields = false;   // the member looks for a successor of its cluster (core M20)
+  uint64_t ignored_successor = 0;
+  Duration election{};
 };
+
+// The peer address that the member has published last. Empty if the member has no peer port.
+std::string newest_address_of(const raft::Member& member);
+// The seeds that are IP addresses, which a SeedResolver leaves out.
+std::set<std::string> seeds_without_names(const FinderOptions& options);
 
 class MemberFinder {
  public:
@@ -31,7 +41,7 @@ class MemberFinder {
                Logger log);
 
   // Answers the call Whereabouts.
-  Blob answer(const peer::Call& call);
+  void answer(const peer::Call& call, std::optional<founding::ServedSpan> served, peer::Responder respond);
 
  private:
   void search_later();

@@ -64,7 +64,7 @@ Result<> Arrival::begin() {
   }
   search_.emplace(std::move(parts), std::move(known), [this](const Result<Verdict>& verdict) {
     if (!verdict) return finish(verdict.error());
-    finish(verdict->step == Verdict::Step::Found ? found() : join(verdict->admission));
+    finish(verdict->step == Verdict::Step::Found ? found() : join(*verdict));
   });
   Result<> listening = messenger_.listen(options_.peer_listen, *search_);
   if (!listening) search_.reset();
@@ -78,7 +78,9 @@ Result<BootstrapState> Arrival::recall() const {
                        .seeds = options_.seeds,
                        .has_cluster_file = true,
                        .named_founders = plan_.named_founders,
-                       .abandoned_cluster = plan_.abandoned_cluster};
+                       .abandoned_cluster = plan_.abandoned_cluster,
+                       .restore_source = former_ ? 0 : restore_source(),
+                       .seed_addresses = options_.seeds};
   known.own.self.address = TRY(env::parse_address(options_.peer_url)).text();
   known.seeds.insert(known.own.self.address);
   const bool is_founder = plan_.named_founders.empty() || plan_.named_founders.contains(options_.name);
@@ -120,15 +122,28 @@ Result<> Arrival::found() {
   founder.initial_cluster = first_members(founders);
   const Origin origin{plan_.file_id, backup_ ? access_revision_of(*backup_->store) : 0};
   founder.token = plan_.is_adopted ? adopted_token_of(plan_.file_id, founders) : token_of(origin, founders);
-  if (!backup_)
-    return initialize_directory(founder, context_, TRY(make_initial_identity(founder, self->directory_uuid)));
+  const WallTime now = environment_.loop.wall();
+  if (!backup_) {
+    Identity identity = TRY(make_initial_identity(founder, self->directory_uuid));
+    identity.lineage.begun = now;
+    return initialize_directory(founder, context_, identity);
+  }
+  backup_->lineage = {.begun = now, .restored = now, .source = restore_source()};
   lock_.reset();  // the restore takes the lock itself
   TRY(create_member_from_backup(founder, context_, std::move(*backup_)));
   return {};
 }
 
-Result<> Arrival::join(std::string_view admission) {
-  const Admitted admitted = TRY(decode_admitted(admission));
+uint64_t Arrival::restore_source() const { return plan_.read_backup ? make_cluster_id({}, plan_.restore_from) : 0; }
+
+Result<> Arrival::join(const Verdict& verdict) {
+  const Admitted admitted = TRY(decode_admitted(verdict.admission));
+  if (plan_.read_backup) {
+    log_.warn(
+        "--restore-from has no effect, because this server joins a running cluster. If this is a drill, run "
+        "`witan member remove {}` before you stop the server",
+        admitted.id);
+  }
   log_.info("joining cluster {:x} as the new member {} ({})", admitted.cluster.cluster_id, options_.name, admitted.id);
   if (std::ranges::count(admitted.cluster.members, options_.name, &MemberInfo::name) > 1) {
     log_.info("this member gets the vote of the old member of its name, but stays a learner while that member answers");
@@ -141,7 +156,8 @@ Result<> Arrival::join(std::string_view admission) {
                                .name = options_.name,
                                .directory_uuid = search_->own().self.directory_uuid,
                                .token = admitted.cluster.token,
-                               .known_members = std::string(encode_members(admitted.cluster).view())});
+                               .known_members = std::string(encode_members(admitted.cluster).view()),
+                               .lineage = verdict.lineage});
 }
 
 // The identity leaves last, so that a start after a crash moves the rest instead of deleting it.

@@ -28,7 +28,8 @@ struct ArrivalPlan {
   std::set<std::string> named_founders{};  // as in BootstrapState
   uint64_t abandoned_cluster = 0;
   std::function<Result<Backup>()> read_backup{};  // the first state of a new cluster; null: an empty one
-  bool is_adopted = false;  // the file is of `witan init --adopt`, so a founding does not switch access control on
+  bool is_adopted = false;     // the file is of `witan init --adopt`, so a founding does not switch access control on
+  std::string restore_from{};  // the setting that names the source of `read_backup`
 };
 
 // Holds the lock of the directory and the peer port, so destroy it before Node::open().
@@ -50,7 +51,9 @@ class Arrival {
   // Reads the backup, if there is one. Returns the text on which the founders must agree.
   Result<std::string> load_first_state();
   Result<> found();
-  Result<> join(std::string_view admission);
+  Result<> join(const Verdict& verdict);
+  // As Lineage::source.
+  uint64_t restore_source() const;
   Result<> set_old_data_aside();
   void finish(Result<> result);
 

@@ -39,7 +39,8 @@ void Search::learn(const std::string& address) {
 
 // A round begins after the end of the last one, so that a later round never has an older report of a server.
 void Search::begin_round() {
-  resolver_.resolve(listed_seeds_, [this](const std::set<std::string>& resolved) { ask_all(resolved); });
+  resolver_.resolve(known_.has_cluster_file ? seeds_of_file_ : listed_seeds_,
+                    [this](const std::set<std::string>& resolved) { ask_all(resolved); });
 }
 
 void Search::ask_all(const std::set<std::string>& resolved) {
@@ -52,6 +53,10 @@ void Search::ask_all(const std::set<std::string>& resolved) {
   const bool has_one_seed = listed_seeds_.size() - listed_seeds_.count(own) == 1;
   known_.seeds = has_one_seed && machines.size() > 1 ? machines : listed_seeds_;
   known_.seeds.insert(own);
+  if (known_.has_cluster_file) {
+    known_.seed_addresses = seeds_of_file_;
+    known_.seed_addresses.insert(resolved.begin(), resolved.end());
+  }
 
   std::set<std::string> addresses = std::exchange(learned_, {});
   addresses.insert(resolved.begin(), resolved.end());
@@ -75,7 +80,20 @@ void Search::ask_all(const std::set<std::string>& resolved) {
   }
 }
 
+void Search::ignore_clusters_outside_seeds() {
+  std::set<uint64_t> at_seeds;
+  for (const auto& [address, report] : round_) {
+    if (report && report->cluster_id != 0 && known_.seed_addresses.contains(address))
+      at_seeds.insert(report->cluster_id);
+  }
+  if (at_seeds.empty()) return;
+  std::erase_if(round_, [&at_seeds](const auto& answer) {
+    return answer.second && answer.second->cluster_id != 0 && !at_seeds.contains(answer.second->cluster_id);
+  });
+}
+
 void Search::end_round() {
+  ignore_clusters_outside_seeds();
   learn_from_round();
   if (known_.has_cluster_file) known_.own.clock = parts_.loop.wall();
   const bool may_found = known_.own.expect != 0 && known_.had_data.empty();

@@ -70,6 +70,8 @@ class Search {
   // Asks the seeds, their addresses in `resolved`, and all other known servers.
   void ask_all(const std::set<std::string>& resolved);
   void end_round();
+  // Drops the reports of a cluster that has only called this server, such as a drill, if the seeds lead to another one.
+  void ignore_clusters_outside_seeds();
   void learn_from_round();
   void note_data(const std::string& address, const ServerReport& report);
   void learn(const std::string& address);
@@ -86,6 +88,7 @@ class Search {
   Parts parts_;
   BootstrapState known_;
   const std::set<std::string> listed_seeds_ = known_.seeds;
+  const std::set<std::string> seeds_of_file_ = known_.seed_addresses;  // without this server, unless the file lists it
   Function<void(Result<Verdict>)> done_;
   env::SeedResolver resolver_{parts_.loop, parts_.names};
   std::set<std::string> learned_;  // asked in the next round, and forgotten if they do not answer

@@ -25,6 +25,11 @@ Result<Founder> read_founder(const wire::Json& json) {
                  .directory_uuid = json["directory"].text()};
 }
 
+int64_t read_milliseconds(const wire::Json& json) {
+  constexpr uint64_t kLatestClock = uint64_t{1} << 50;  // so that no difference of clocks overflows
+  return static_cast<int64_t>(std::min(json.number<uint64_t>(), kLatestClock));
+}
+
 }  // namespace
 
 std::string encode_report(const ServerReport& report) {
@@ -39,11 +44,14 @@ std::string encode_report(const ServerReport& report) {
     write_founder(out.open('{').field("id", member.id.value).key("server"), member.server);
     out.close('}');
   }
-  return out.close(']').close('}').take();
+  out.close(']').optional("original", report.original);
+  if (report.lineage) out.key("lineage").raw(encode_lineage(*report.lineage));
+  if (const std::optional<ServedSpan>& served = report.served)
+    out.key("served").open('{').field("first", served->first_ago_ms).field("last", served->last_ago_ms).close('}');
+  return out.close('}').take();
 }
 
 Result<ServerReport> decode_report(std::string_view json) {
-  constexpr uint64_t kLatestClock = uint64_t{1} << 50;  // so that no difference of clocks overflows
   const wire::JsonDocument document(json);
   const wire::Json root = document.root();
   ServerReport report;
@@ -52,7 +60,11 @@ Result<ServerReport> decode_report(std::string_view json) {
   report.cluster_id = root["cluster"].number<uint64_t>();
   report.expect = root["expect"].number<uint32_t>();
   report.token = root["token"].text();
-  report.clock.ms = static_cast<int64_t>(std::min(root["clock"].number<uint64_t>(), kLatestClock));
+  report.clock.ms = read_milliseconds(root["clock"]);
+  if (root["lineage"]) report.lineage = TRY(decode_lineage(root["lineage"].encoded()));
+  if (const wire::Json served = root["served"])
+    report.served = ServedSpan{read_milliseconds(served["first"]), read_milliseconds(served["last"])};
+  if (root["original"]) report.original = TRY(env::parse_address(root["original"].text())).text();
   report.id = MemberId(root["id"].number<uint64_t>());
   report.caller_is_removed = root["removed"].flag();
   for (const std::string& server : root["servers"].texts()) {

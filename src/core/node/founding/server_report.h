@@ -2,10 +2,12 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "core/node/founding/lineage.h"
 #include "foundation/base/member_id.h"
 #include "foundation/base/result.h"
 #include "foundation/base/time.h"
@@ -31,6 +33,14 @@ struct ReportedMember {
   friend bool operator==(const ReportedMember&, const ReportedMember&) = default;
 };
 
+// The span in which the process of a member has known a leader, counted back from the report.
+struct ServedSpan {
+  int64_t first_ago_ms = 0;
+  int64_t last_ago_ms = 0;  // 0: the member knows a leader now
+
+  friend bool operator==(const ServedSpan&, const ServedSpan&) = default;
+};
+
 struct ServerReport {
   Founder self;  // a member omits the directory
   std::string datacenter;
@@ -44,6 +54,11 @@ struct ServerReport {
   MemberId id{};
   std::vector<ReportedMember> members{};
   bool caller_is_removed = false;
+  std::optional<Lineage> lineage{};    // nullopt: no member, or a release before 0.5.0, which also omits the rest
+  std::optional<ServedSpan> served{};  // nullopt: the process has known no leader yet
+  std::string original{};              // the address of another process of the starting member that has asked
+
+  bool serves() const { return served && served->last_ago_ms == 0; }
 
   friend bool operator==(const ServerReport&, const ServerReport&) = default;
 };

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/node/founding/drill.h"
 #include "foundation/base/json.h"
 #include "foundation/base/planted.h"
 
@@ -60,11 +61,14 @@ std::optional<Verdict> judge_members(const BootstrapState& known, const Round& r
     cluster = report->cluster_id;
     verdict.cluster_id = cluster;
     verdict.members.push_back(address);
+    if (report->lineage && verdict.lineage.begun.ms == 0) verdict.lineage = *report->lineage;
     if (!is_founder) continue;
     verdict.step = Verdict::Step::Found;
     verdict.founders = report->founders;
   }
-  return verdict.members.empty() ? std::nullopt : std::optional(std::move(verdict));
+  if (verdict.members.empty()) return std::nullopt;
+  std::string obstacle = verdict.step == Verdict::Step::Join ? drill_obstacle(known, round) : "";
+  return obstacle.empty() ? std::move(verdict) : wait_because(std::move(obstacle));
 }
 
 // With more seeds than founders, each side of a network partition could have enough servers, so only the side with a

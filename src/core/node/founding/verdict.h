@@ -38,6 +38,8 @@ struct BootstrapState {
   bool has_cluster_file = false;
   std::set<std::string> named_founders{};  // empty: any `own.expect` servers
   uint64_t abandoned_cluster = 0;          // was replaced by a recovery, so its members do not count; 0: none
+  uint64_t restore_source = 0;             // of an empty server, as in Lineage; 0: no --restore-from
+  std::set<std::string> seed_addresses{};  // the seeds of the cluster file, and their addresses in this round
 };
 
 struct Verdict {
@@ -48,6 +50,7 @@ struct Verdict {
   uint64_t cluster_id = 0;           // Join
   std::string admission{};           // Join: the answer of the cluster that has added this server
   bool is_void = false;              // Wait: no founder has data, and the promised list can never be agreed on
+  Lineage lineage{};                 // Join
 };
 
 Verdict judge(const BootstrapState& known, const Round& round);

@@ -2,6 +2,8 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -15,8 +17,8 @@ namespace {
 // Kubernetes would otherwise kill a pod that waits for the other pods.
 class WaitingProbes final : private api::HttpHandler {
  public:
-  WaitingProbes(env::Loop& loop, const node::founding::Arrival& arrival)
-      : loop_(loop), arrival_(arrival), http_(loop, *this, {.max_connections = 64, .max_body = 1024}) {}
+  WaitingProbes(env::Loop& loop, Function<std::string()> reason)
+      : loop_(loop), reason_(std::move(reason)), http_(loop, *this, {.max_connections = 64, .max_body = 1024}) {}
   ~WaitingProbes() override { http_.close_all(); }
 
   Result<> listen(env::Network& network, const env::Address& address) {
@@ -32,11 +34,11 @@ class WaitingProbes final : private api::HttpHandler {
     const bool is_alive = request.target.starts_with("/livez");
     http_.answer(key, {.status = is_alive ? 200U : 503U,
                        .content_type = "text/plain; charset=utf-8",
-                       .body = is_alive ? "ok\n" : "waiting: " + arrival_.reason() + '\n'});
+                       .body = is_alive ? "ok\n" : "waiting: " + reason_() + '\n'});
   }
 
   env::Loop& loop_;
-  const node::founding::Arrival& arrival_;
+  Function<std::string()> reason_;
   api::HttpServer http_;
   std::vector<std::unique_ptr<env::Listener>> listeners_;
   Guard guard_;
@@ -60,7 +62,8 @@ node::founding::ArrivalPlan plan_of_arrival(const config::Config& config) {
           .founders = cluster.may_found && !only_joins ? number_of_founders(cluster) : 0,
           .named_founders = cluster.restore_founders.empty() ? cluster.file->named_founders : cluster.restore_founders,
           .abandoned_cluster = cluster.abandoned_cluster,
-          .is_adopted = cluster.file->founders == 0};
+          .is_adopted = cluster.file->founders == 0,
+          .restore_from = cluster.restore_from};
 }
 
 }  // namespace
@@ -72,9 +75,29 @@ Result<bool> arrive(const config::Config& config, const node::Options& options, 
   plan.read_backup = std::move(read_backup);
   StartupWait wait(parts.loop, parts.supervisor, log);
   node::founding::Arrival arrival(options, std::move(plan), parts.environment);
-  WaitingProbes probes(parts.loop, arrival);
+  WaitingProbes probes(parts.loop, [&arrival] { return arrival.reason(); });
   for (const env::Address& address : config.etcd.metrics_listen) TRY(probes.listen(parts.clients, address));
   arrival.start([&](const Result<>& arrived) { wait.end(arrived); });
+  return wait.run();
+}
+
+// Every restart runs the check, so the probes and the supervisor learn only of a wait that needs an operator.
+Result<bool> await_place(const config::Config& config, node::Node& node, const Entrance::Parts& parts) {
+  const Logger log(parts.environment.log, "server");
+  StartupWait wait(parts.loop, parts.supervisor, log, nullptr);
+  std::string reason;
+  std::optional<WaitingProbes> probes;
+  const auto on_wait = [&](const std::string& why) {
+    reason = why;
+    parts.supervisor.notify("READY=1\nSTATUS=waiting: " + reason);
+    if (probes) return;
+    probes.emplace(parts.loop, [&reason] { return reason; });
+    for (const env::Address& address : config.etcd.metrics_listen) {
+      if (const Result<> opened = probes->listen(parts.clients, address); !opened) wait.end(opened);
+    }
+  };
+  const Guard guard;  // after a signal, the check outlives this function
+  node.check_start(guard.wrap(on_wait), guard.wrap([&wait](const Result<>& checked) { wait.end(checked); }));
   return wait.run();
 }
 

@@ -1,4 +1,4 @@
-// arrive(): the start of a server with a cluster file, until its data directory belongs to a member.
+// The waits of a starting server for its place in a cluster, with signals and probes.
 #pragma once
 
 #include <functional>
@@ -12,5 +12,8 @@ namespace witan::server::founding {
 // reason of the wait. `parts.clients` is the network of the probes. Returns false if a signal has ended the wait.
 Result<bool> arrive(const config::Config& config, const node::Options& options, const Entrance::Parts& parts,
                     std::function<Result<node::Backup>()> read_backup);
+
+// The same for Node::check_start(), which also applies without a cluster file.
+Result<bool> await_place(const config::Config& config, node::Node& node, const Entrance::Parts& parts);
 
 }  // namespace witan::server::founding

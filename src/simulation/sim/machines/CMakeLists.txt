@@ -1,4 +1,4 @@
 witan_part(
-  SOURCES machine.cc world.cc
-  HEADERS machine.h world.h
+  SOURCES accidents.cc machine.cc site.cc world.cc
+  HEADERS accidents.h machine.h site.h world.h
   TESTS worlds_test.cc)

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/node/survivor.h"
 #include "core/store/store.h"
 
 namespace witan::sim::machines {
@@ -82,8 +83,9 @@ void Machine::start() {
   disk_.power_on();
   process_ = processes_.emplace_back(std::make_unique<Process>(*this, context_)).get();
   process_->loop.post([this] {
-    process_->arrival.emplace(process_->options, node::founding::ArrivalPlan{"file", 3, {"m1", "m2", "m3"}},
-                              process_->environment);
+    node::founding::ArrivalPlan plan{"file", 3, {"m1", "m2", "m3"}};
+    if (restores_) plan.read_backup = [] { return node::Backup{std::make_unique<store::Store>(), "checksum"}; };
+    process_->arrival.emplace(process_->options, std::move(plan), process_->environment);
     process_->arrival->start([this](const Result<>& arrived) {
       arrived ? process_->loop.post([this] { open(); }) : end_soon(arrived.error().message);
     });
@@ -96,6 +98,17 @@ void Machine::open() {
   auto opened = node::Node::open(process.options, process.environment);
   if (!opened) return end_soon(opened.error().message);
   process.node = std::move(*opened);
+  process.node->check_start([this](const std::string& reason) { obstacle_ = reason; },
+                            [this](const Result<>& checked) {
+                              checked ? process_->loop.post([this] { start_member(); })
+                                      : end_soon(checked.error().message);
+                            });
+}
+
+void Machine::start_member() {
+  Process& process = *process_;
+  obstacle_.clear();
+  process.node->on_displaced([this] { end_soon(""); });
   process.node->on_fatal([this](const Error& error) { end_soon(error.message); });
   process.node->on_removed([this](const Error& /*advice*/) { end_soon(""); });
   process.node->set_wanted(wanted_);
@@ -122,6 +135,7 @@ void Machine::end(bool power_lost) {
   process.arrival.reset();
   store_ = nullptr;
   members_ = {};
+  obstacle_.clear();
 }
 
 void Machine::kill() {
@@ -144,6 +158,15 @@ void Machine::move_to(MachineId address) {
   address_ = address;
 }
 
+void Machine::copy_disk_of(const Machine& original) { disk_.put_back(original.disk_); }
+
+uint64_t Machine::recover() {
+  kill();
+  const node::DiskContext context{disk_, context_.log, rng_.next(), clock_.wall()};
+  node::Survivor survivor = node::read_survivor("data", context).value();
+  return node::create_cluster_from_survivor("data", context, std::move(survivor), 0).value().cluster_id;
+}
+
 void Machine::set_wanted(const std::set<std::string>& names) {
   wanted_ = names;
   if (id() != kNoMember) process_->node->set_wanted(names);
@@ -161,7 +184,7 @@ void Machine::write(const std::string& key, Function<void(uint64_t)> acknowledge
   });
 }
 
-MemberId Machine::id() const { return runs() && process_->node ? process_->node->member_id() : kNoMember; }
+MemberId Machine::id() const { return runs() && process_->client ? process_->node->member_id() : kNoMember; }
 
 bool Machine::has(const std::string& key) const { return store_ != nullptr && store_->get(key); }
 

@@ -28,6 +28,12 @@ class Machine final : private node::Observer {
   // Both end the process first.
   void wipe();
   void move_to(MachineId address);
+  // Gives this machine, which has not run yet, a snapshot of the disk of `original`.
+  void copy_disk_of(const Machine& original);
+  // All later starts have the setting --restore-from.
+  void set_restores() { restores_ = true; }
+  // Ends the process, and makes the member a new cluster, as --recover does. Returns the id of that cluster.
+  uint64_t recover();
   // Sets the answer that this machine gets for the seed, until the next call.
   void set_dns(std::vector<std::string> hosts) { dns_ = std::move(hosts); }
   void set_wanted(const std::set<std::string>& names);
@@ -39,6 +45,10 @@ class Machine final : private node::Observer {
   bool runs() const { return process_ != nullptr; }
   // The error with which a process has ended. A removal is none.
   const std::string& failure() const { return failure_; }
+  // The reason for which the process does not run its member (Node::check_start()); empty if there is none.
+  const std::string& obstacle() const { return obstacle_; }
+  // True if any process of this machine has known a leader.
+  bool has_served() const { return has_served_; }
   // The further functions describe the running member, and return nothing without one.
   MemberId id() const;
   const raft::Configuration& members() const { return members_; }
@@ -48,6 +58,7 @@ class Machine final : private node::Observer {
   struct Process;
 
   void open();
+  void start_member();
   // Ends the process in an event of its own, because its own code calls this function.
   void end_soon(const std::string& failure);
   void end(bool power_lost);
@@ -55,7 +66,7 @@ class Machine final : private node::Observer {
   void applied(const raft::Entry& /*entry*/, const store::Store& /*store*/,
                const store::ChangeBatchPtr& /*changes*/) override {}
   void replaced(raft::Index /*index*/, const store::Store& store) override { store_ = &store; }
-  void raft_status(const raft::Status& /*status*/) override {}
+  void raft_status(const raft::Status& status) override { has_served_ = has_served_ || status.leader != kNoMember; }
   void configuration(const raft::Configuration& configuration) override { members_ = configuration; }
 
   const Context context_;
@@ -72,6 +83,9 @@ class Machine final : private node::Observer {
   const store::Store* store_ = nullptr;
   raft::Configuration members_;
   std::string failure_;
+  std::string obstacle_;
+  bool restores_ = false;
+  bool has_served_ = false;
 };
 
 }  // namespace witan::sim::machines

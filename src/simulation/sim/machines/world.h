@@ -1,10 +1,14 @@
 // World: machines with one cluster file, which found a cluster, move, lose disks, grow and shrink, under crashes,
-// partitions and stale DNS. No operator types a command. As in sim::World, a seed determines all events.
+// partitions and stale DNS. Operators also cause the accidents of accidents.h.
+// As in sim::World, a seed determines all events.
 //
 //   rule         a violation is
 //   one-cluster  a write that a second cluster has acknowledged
 //   kept         an acknowledged write that a member lacks after the faults
 //   namesake     a member that answers, and is replaced by an empty server of its name
+//   copy         a clone that serves or stays unmarked, or a member that loses its place beside clones
+//   drill        a server of a drill that joins the cluster
+//   successor    a member that does not yield to its successor, or that yields to a mistaken recovery
 //   repaired     a process that fails, or voters other than the wanted machines two minutes after the faults
 #pragma once
 
@@ -17,6 +21,8 @@ namespace witan::sim::machines {
 
 Plan draw_plan(uint64_t seed);
 
+class Site;
+
 class World {
  public:
   explicit World(const Plan& plan);
@@ -28,8 +34,7 @@ class World {
   Journal& journal();
 
  private:
-  class Impl;
-  std::unique_ptr<Impl> impl_;
+  std::unique_ptr<Site> site_;
 };
 
 }  // namespace witan::sim::machines

@@ -1,0 +1,67 @@
+#include "core/node/consensus/seed_watch.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace witan::node {
+
+SeedWatch::SeedWatch(const FinderOptions& options, RaftDriver& driver, peer::Peers& peers, Logger log)
+    : options_(options), driver_(driver), peers_(peers), log_(std::move(log)), timer_(driver.loop()) {
+  if (options.yields) timer_.start(options.election, [this] { ask(); });
+}
+
+void SeedWatch::set_serving(bool serves) {
+  const Instant now = driver_.loop().now();
+  if (serves && !first_served_) first_served_ = now;
+  leaderless_since_ = serves ? std::nullopt : std::optional(now);
+}
+
+std::optional<founding::ServedSpan> SeedWatch::served() const {
+  if (!first_served_) return std::nullopt;
+  const auto ago_ms = [this](Instant then) { return (driver_.loop().now() - then) / milliseconds(1); };
+  return founding::ServedSpan{ago_ms(*first_served_),
+                              leaderless_since_ ? std::max<int64_t>(ago_ms(*leaderless_since_), 1) : 0};
+}
+
+// Connected members are not asked, so a round in a healthy cluster costs only the query of DNS.
+void SeedWatch::ask() {
+  Inquiry::Question question{.skipped_seeds = {options_.own.self.address}};
+  for (const raft::Member& member : driver_.raft().configuration().members) {
+    if (peers_.connected(member.id)) question.skipped_seeds.insert(newest_address_of(member));
+  }
+  inquiry_.emplace(options_, driver_.loop(), peers_, std::move(question), [this] { on_progress(); });
+}
+
+void SeedWatch::on_progress() {
+  constexpr int kElectionsBetweenRounds = 10;  // by default below the usual interval of scrapes, 15 s
+  if (!inquiry_->is_over()) return;
+  std::map<uint64_t, std::string> others;
+  for (const auto& [address, report] : inquiry_->reports()) {
+    if (report.cluster_id == 0 || report.cluster_id == options_.own.cluster_id) continue;
+    const bool is_earlier_release = !report.lineage;  // may be serving, and cannot say so
+    if (report.serves() || is_earlier_release) others.emplace(report.cluster_id, address);
+  }
+  for (const auto& [cluster, address] : others) {
+    if (others_.contains(cluster)) continue;
+    log_.error(
+        "the cluster {:x} serves at {}, which is a seed of this cluster {:x}: stop one of the two, or correct DNS",
+        cluster, address, options_.own.cluster_id);
+  }
+  others_ = std::move(others);
+  timer_.start(kElectionsBetweenRounds * options_.election, [this] { ask(); });
+}
+
+void SeedWatch::measure(env::MetricPage& page) const {
+  constexpr env::Metric kOther{"witan_other_cluster_serves", env::MetricKind::Gauge,
+                               "1 for each other cluster that serves at the seeds of this member."};
+  for (const auto& [cluster, address] : others_)
+    page.add(kOther, 1, fmt::format(R"(address="{}",cluster="{:x}")", env::label_value(address), cluster));
+}
+
+}  // namespace witan::node

@@ -1,0 +1,16 @@
+// Tells the rehearsal of a restore from a new server that still has the setting --restore-from (core M21). No I/O.
+//
+// Both are empty, have the cluster file, and find a running cluster. A drill may even have the names of the members. So
+// only what the operator has done outside of the server counts: an entry in the seeds, or `witan member add`.
+#pragma once
+
+#include <string>
+
+#include "core/node/founding/verdict.h"
+
+namespace witan::node::founding {
+
+// Returns the reason for which this server must not join the cluster that has answered in `round`, or else nothing.
+std::string drill_obstacle(const BootstrapState& known, const Round& round);
+
+}  // namespace witan::node::founding
