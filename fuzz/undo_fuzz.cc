@@ -24,6 +24,7 @@ void run(std::string_view input) {
     apply_to(store, store::encode({.body = store::Put{.key = key, .value = R"({"format":1,"flags":1})"}}));
   }
   apply_to(store, store::encode({.body = store::DeleteRange{.range = {"/a/", "/r"}}}));
+  apply_to(store, store::encode({.body = store::QuotaChange{"/", 4096, 64, true, 65536}}));
   apply_to(store, store::encode({.body = store::Compact{Revision(3)}}));
 
   const store::Past past(store);

@@ -194,7 +194,9 @@ def test_an_interrupted_undo_is_repeated_and_a_compacted_one_uses_a_backup(tmp_p
         run("archive", tmp_path / "archive", "--once")
         before = delete(run, "/a/")
         run("quota", "set", "/a/", "--keys", 600)
-        assert "stopped after 512 keys" in run("undo", "/a/", "--to", before, "--yes", code=1)
+        assert "Nothing was changed" in run("undo", "/a/", "--to", before, "--yes", code=1)
+        first_page = ask(cluster[0].endpoint, "restore", {"prefix": b64(b"/a/"), "deleted": before + 1})
+        assert first_page.json["restored"] == 512
         run("quota", "remove", "/a/")
         cluster[0].kill()
         cluster[0].start().wait_ready()

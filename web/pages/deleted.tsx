@@ -35,8 +35,22 @@ async function firstDeleted(prefix: Bytes, from: Bytes): Promise<Page & Answer> 
   return page;
 }
 
+interface Judged {
+  next?: string;
+  forecast?: string;
+}
+
+/** Passes over all pages without a write. The last call fails if the result would not fit. */
+async function judge(scope: object): Promise<void> {
+  let page: Judged = { next: "", forecast: "" };
+  while (page.next !== undefined) {
+    page = await call<Judged>("restore", { ...scope, from: page.next, forecast: page.forecast ?? "" });
+  }
+}
+
 /** Restores page by page, and reports the totals after each page. */
 async function restore(scope: object, report: (text: string) => void): Promise<void> {
+  await judge(scope);
   const reasons = new Map<string, number>();
   let restored = 0;
   for (let from: string | undefined = ""; from !== undefined; ) {

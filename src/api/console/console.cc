@@ -177,8 +177,8 @@ class Console::Impl final : private node::ChangeListener {
   void audit(const Endpoint& endpoint, const Call& call, const Result<>& result) {
     using Outcome = api::AuditRecord::Outcome;
     const bool is_denied = !result && result.error().code == Code::Refused;
-    if (!is_denied && endpoint.serve != write_keys && endpoint.serve != end_session && endpoint.serve != restore_keys)
-      return;
+    const bool restores = endpoint.serve == restore_keys && !call.document.root()["forecast"];
+    if (!is_denied && endpoint.serve != write_keys && endpoint.serve != end_session && !restores) return;
     const Outcome failure = is_denied ? Outcome::Denied : Outcome::Failed;
     access_.audit({"console", endpoint.name, call.visitor.subject, call.visitor.remote, call.target,
                    result ? Outcome::Done : failure});

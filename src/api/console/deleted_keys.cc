@@ -7,6 +7,7 @@
 #include "api/console/call.h"
 #include "core/auth/rights.h"
 #include "services/undo/changes.h"
+#include "services/undo/forecast.h"
 #include "services/undo/run.h"
 
 namespace witan::console {
@@ -38,6 +39,20 @@ void write_restored(wire::JsonWriter& out, const undo::UndoPage& page) {
   if (page.next) out.field("next", base64_of(page.next->key));
 }
 
+// After the last page of a preview, returns the verdict on the whole restore.
+Result<> write_forecast(wire::JsonWriter& out, const undo::UndoPage& page) {
+  const undo::Forecast& forecast = page.forecast.value();
+  if (page.next) {
+    out.field("next", base64_of(page.next->key)).field("forecast", base64_of(undo::encode(forecast).view()));
+    return {};
+  }
+  TRY(undo::judge(forecast));
+  if (!forecast.drops_history) return {};
+  return fail(
+      Code::Exhausted,
+      "memory is short, so the restore would drop the history that it reads: run `witan undo` as an administrator");
+}
+
 }  // namespace
 
 Result<> list_deleted_keys(const CallPtr& call) {
@@ -55,7 +70,8 @@ Result<> list_deleted_keys(const CallPtr& call) {
   return {};
 }
 
-// The deletion serves as the preview, so a key that was written after its deletion stays as it is.
+// The deletion serves as the preview, so a key that was written after its deletion stays as it is. A call with
+// "forecast" only judges its page.
 Result<> restore_keys(const CallPtr& call) {
   const bool is_single = static_cast<bool>(call->in("key"));
   const std::string name = TRY(bytes_of(call->in(is_single ? "key" : "prefix")));
@@ -64,6 +80,11 @@ Result<> restore_keys(const CallPtr& call) {
   undo::UndoRequest request{.prefix = name, .to = deleted - 1, .seen = deleted, .applies = true, .only_deleted = true};
   request.cursor.key = TRY(bytes_of(call->in("from")));
   if (is_single) request.keys = {name};
+  if (call->in("forecast")) {
+    const std::string forecast = TRY(bytes_of(call->in("forecast")));
+    request.forecast = TRY(undo::decode<undo::Forecast>(forecast));
+    request.applies = false;
+  }
   TRY(call->document.check());
   call->target = name;
   const store::KeyRange range =
@@ -71,6 +92,7 @@ Result<> restore_keys(const CallPtr& call) {
   if (!call->visitor.may(auth::Verb::Write, range)) return denied("write these keys");
   undo::run_page(call->context.client, call->visitor.caller(), std::move(request), [call](const auto& page) {
     if (!page) return call->finish(page.error());
+    if (page->forecast) return call->finish(write_forecast(call->out, *page));
     write_restored(call->out, *page);
     call->finish({});
   });

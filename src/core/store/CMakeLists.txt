@@ -6,7 +6,7 @@ witan_module(
           quota.cc scan.cc snapshot_decoder.cc snapshot_encoder.cc store.cc txn.cc txn_reader.cc version_chain.cc
           znode_reads.cc znode_table.cc znode_txn.cc znodes.cc feature_level.cc former_acls.cc history_builder.cc
           lease_holder.cc types.cc prefix_quotas.cc late_ranges.cc past.cc revert.cc znode_history.cc
-          restore_step.cc
+          restore_step.cc revert_forecast.cc
   HEADERS access_table.h accounting.h acl.h alarm_table.h authorize.h batch_writer.h builder.h child_walk.h command.h
           command_layout.h restore_record.h restore_step.h quota_limits.h
           derived.h digest.h directory.h hidden_table.h history.h index.h lease_table.h testing/model.h path.h pins.h

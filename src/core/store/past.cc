@@ -39,10 +39,11 @@ std::optional<Revision> Past::revision_at(WallTime time) const {
 
 // Predicts the worst case of the two compactions by size (core S3). From nine tenths of the memory quota on, the leader
 // may cut the history to a twentieth of the quota. Above `history_bytes`, only half of that limit counts as safe.
-bool Past::keeps(Revision revision, int64_t bytes) const {
+bool Past::keeps(Revision revision, int64_t bytes, const RevertForecast& earlier) const {
+  bytes += earlier.history;
   const int64_t quota = state_.settings.memory_quota_bytes;
   const int64_t needed = state_.history.bytes_after(revision) + bytes;
-  const bool is_memory_short = quota > 0 && store_.usage().memory_bytes + bytes >= quota / 10 * 9;
+  const bool is_memory_short = quota > 0 && store_.usage().memory_bytes + earlier.memory + bytes >= quota / 10 * 9;
   const bool is_history_full = state_.history.bytes_after(oldest()) + bytes > state_.settings.history_bytes;
   const bool is_cut_for_memory = is_memory_short && needed > quota / 20;
   const bool is_cut_for_length = is_history_full && needed > state_.settings.history_bytes / 2;

@@ -10,6 +10,7 @@
 #include <string>
 #include <string_view>
 #include <vector>
+#include "core/store/quota_limits.h"
 #include "core/store/recovery_commands.h"
 #include "core/store/stamp_lead.h"
 #include "core/store/types.h"
@@ -34,6 +35,21 @@ struct KeyLife {
   Revision deleted;               // 0: the key exists
 };
 
+struct QuotaForecast {
+  std::string prefix;
+  QuotaGrowth growth{};
+  std::string refusal{};  // as PrefixQuota::describe_full(); empty: the growth fits
+};
+
+// The summed effect of several Reverts, of which none is applied yet. Keys and bytes are exact; memory is an estimate.
+struct RevertForecast {
+  std::vector<QuotaForecast> quotas{};  // of the prefixes that the Reverts write to
+  int64_t memory = 0;                   // the growth of Past::memory()
+  int64_t history = 0;                  // the growth of the history
+  bool has_growing_page = false;        // NOSPACE judges only a Revert that grows
+  std::string last_created{};           // a znode whose ancestors are counted already
+};
+
 // No command may be applied while a Past, or a view or pointer from it, is in use. Revisions in arguments must lie
 // between oldest() and revision(). Only the functions that begin with `may` judge the caller.
 class Past {
@@ -54,8 +70,16 @@ class Past {
   WallTime time_of(Revision revision) const;
   // The last revision at or before `time`; nullopt if that revision is compacted.
   std::optional<Revision> revision_at(WallTime time) const;
-  // False if further `bytes` of data and history could make the leader compact `revision` (core S3).
-  bool keeps(Revision revision, int64_t bytes) const;
+  // False if further `bytes` of data and history could make the leader compact `revision` (core S3), after
+  // the writes of `earlier`.
+  bool keeps(Revision revision, int64_t bytes, const RevertForecast& earlier = {}) const;
+  // Adds `revert`, whose keys follow those in `sum`. `vanishing` are the paths that lose their directories.
+  void forecast(const Revert& revert, const std::vector<std::string_view>& vanishing, RevertForecast& sum) const;
+  // Whether a NOSPACE alarm is active now, and refuses the command.
+  bool lacks_space_for(const Revert& revert) const;
+  // The size of the largest command that the member accepts.
+  size_t command_limit() const { return command_limit_; }
+  void set_command_limit(size_t bytes) { command_limit_ = bytes; }
   // Requires revision > oldest().
   const ChangeBatch& batch(Revision revision) const;
   // The znodes whose access list or kind the revision has replaced.
@@ -94,6 +118,7 @@ class Past {
   const State& state_;
   const Permit* const permit_;
   const StampLead lead_;
+  size_t command_limit_ = SIZE_MAX;
 };
 
 }  // namespace witan::store

@@ -93,6 +93,11 @@ class PrefixQuotas {
     void revert(const RevertedKey& item);
     // Notes a delete, after which later writes of the command may have to create keys and directories again.
     void note_delete();
+    // For a forecast of several commands: an earlier command creates the znode `path` and its ancestors.
+    void assume_created(std::string_view path);
+    // For a forecast: the directory of `path` vanishes with the last child.
+    void drop_directory(std::string_view path);
+    const std::map<size_t, QuotaGrowth>& growth() const { return growth_; }  // by row
 
     // False if a number grows and then exceeds its limit. `despite_quota` adds the reserve to the limits.
     bool fits(bool despite_quota) const;

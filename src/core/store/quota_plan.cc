@@ -89,6 +89,21 @@ void PrefixQuotas::Plan::note_delete() {
   directories_.clear();
 }
 
+void PrefixQuotas::Plan::assume_created(std::string_view path) {
+  if (!quotas_.limits_memory_) return;
+  for (; path != "/"; path = parent_of(path)) {
+    parents_.insert(path);
+    directories_.insert(metadata_name(path));
+  }
+}
+
+// revert_row() has counted the row of a znode without children.
+void PrefixQuotas::Plan::drop_directory(std::string_view path) {
+  const State& state = quotas_.state_;
+  const int64_t row = state.directories.of(path).children > 0 ? state.znode_rows.charge_of(path) : 0;
+  add_memory(metadata_name(path), -charge_of_directory(path) - row, 0);
+}
+
 void PrefixQuotas::Plan::change_hidden(std::string_view path, std::optional<size_t> before,
                                        std::optional<size_t> after) {
   const int64_t charge = charge_if_present(path, after);

@@ -87,8 +87,8 @@ void revert_key(const State& state, const RevertedKey& item, BatchWriter& writer
   }
 }
 
-// Estimates by how many bytes the item changes present_memory(). Counts only the key and its value, so new directories
-// count from the next command on.
+}  // namespace
+
 int64_t growth_of(const State& state, const RevertedKey& item) {
   const int64_t key_bytes = kKeyBytes + kBlobBytes + std::ssize(item.key);
   const int64_t value_bytes = item.null_value ? 0 : kBlobBytes + std::ssize(item.value);
@@ -97,10 +97,7 @@ int64_t growth_of(const State& state, const RevertedKey& item) {
   return (item.deletes ? 0 : key_bytes + kVersionBytes + value_bytes) - before;
 }
 
-}  // namespace
-
 int64_t present_memory(const State& state) {
-  constexpr int64_t kBytesOfRow = 120;  // core S3
   const size_t rows = state.leases.rows().size() + state.directories.rows().size();
   return state.data_bytes + kBytesOfRow * static_cast<int64_t>(rows);
 }

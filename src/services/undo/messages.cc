@@ -1,6 +1,9 @@
 #include "services/undo/messages.h"
 
+#include <algorithm>
 #include <array>
+#include <cstdint>
+#include <initializer_list>
 #include "core/store/command.h"
 #include "foundation/base/message_codec.h"
 
@@ -80,6 +83,32 @@ struct HistoryFormat : MessageFormat {
     v.field(1, m.key);
     v.field(2, m.recipe);
   }
+  static void fields(auto& v, Is<store::QuotaGrowth> auto& m) {
+    v.field(1, m.bytes);
+    v.field(2, m.keys);
+    v.field(3, m.present);
+    v.field(4, m.written);
+  }
+  static void fields(auto& v, Is<store::QuotaForecast> auto& m) {
+    v.field(1, m.prefix);
+    v.field(2, m.growth);
+    v.field(3, m.refusal);
+  }
+  static void fields(auto& v, Is<store::RevertForecast> auto& m) {
+    v.field(1, m.quotas);
+    v.field(2, m.memory);
+    v.field(3, m.history);
+    v.field(4, m.has_growing_page);
+    v.field(5, m.last_created);
+  }
+  static void fields(auto& v, Is<Forecast> auto& m) {
+    v.field(1, m.sum);
+    v.field(2, m.lacks_memory);
+    v.field(3, m.drops_history);
+    v.field(4, m.too_large);
+    v.field(5, m.denied);
+    v.field(6, m.deletes);
+  }
   static void fields(auto& v, Is<UndoRequest> auto& m) {
     v.field(1, m.prefix);
     v.field(2, m.to);
@@ -92,6 +121,7 @@ struct HistoryFormat : MessageFormat {
     v.field(9, m.only_deleted);
     v.field(10, m.selection, Selection::Remaining);
     v.field(11, m.memory_before);
+    v.field(12, m.forecast);
   }
   static void fields(auto& v, Is<Step> auto& m) {
     v.field(1, m.key);
@@ -103,9 +133,18 @@ struct HistoryFormat : MessageFormat {
     v.field(1, m.steps);
     v.field(2, m.next);
     v.field(3, m.parents);
+    v.field(4, m.forecast);
+  }
+
+  // Members add to the sums of a forecast, which must not overflow.
+  static bool are_moderate(std::initializer_list<int64_t> sums) {
+    constexpr int64_t kMost = int64_t{1} << 56;
+    return std::min(sums) > -kMost && std::max(sums) < kMost;
   }
 
   using MessageFormat::valid;
+  static bool valid(const store::QuotaGrowth& m) { return are_moderate({m.bytes, m.keys, m.present, m.written}); }
+  static bool valid(const store::RevertForecast& m) { return are_moderate({m.memory, m.history}); }
   static bool valid(const KeyState& m) {
     return !m.obstacle || (!writes(*m.obstacle) && *m.obstacle <= Effect::Denied);
   }
@@ -174,6 +213,8 @@ template Blob encode(const ChangesRequest&);
 template Result<ChangesRequest> decode(std::string_view);
 template Blob encode(const ChangesPage&);
 template Result<ChangesPage> decode(std::string_view);
+template Blob encode(const Forecast&);
+template Result<Forecast> decode(std::string_view);
 template Blob encode(const UndoRequest&);
 template Result<UndoRequest> decode(std::string_view);
 template Blob encode(const UndoPage&);

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 #include <vector>
+#include "core/store/past.h"
 #include "core/store/types.h"
 #include "foundation/base/blob.h"
 #include "foundation/base/result.h"
@@ -134,6 +135,16 @@ struct Cursor {
 // Selects steps of a page. Shrinking: the writes that free space. Remaining: all other steps.
 enum class Selection : uint8_t { All, Shrinking, Remaining };
 
+// The effect of all pages of a preview so far (forecast.h). The client passes it from each page to the next request.
+struct Forecast {
+  store::RevertForecast sum{};
+  bool lacks_memory = false;   // the memory quota of the cluster would stop the undo
+  bool drops_history = false;  // a page would get short_of_memory()
+  std::string too_large{};     // the first key that no command can hold
+  std::string denied{};        // the first deleted key that the caller may not bring back
+  bool deletes = false;
+};
+
 struct UndoRequest {
   std::string prefix;
   Revision to;    // ignored with `backup`
@@ -145,7 +156,8 @@ struct UndoRequest {
   bool are_deferred = false;        // `keys` are those of steps with a turn, so the rules for recipes were applied
   bool only_deleted = false;        // only the keys that are absent at `seen`, and none of a recipe
   Selection selection = Selection::All;
-  int64_t memory_before = 0;  // Location::memory at the preview
+  int64_t memory_before = 0;           // Location::memory at the preview
+  std::optional<Forecast> forecast{};  // ignored with `applies`
 };
 
 struct Step {
@@ -160,7 +172,8 @@ struct Step {
 struct UndoPage {
   std::vector<Step> steps;
   std::optional<Cursor> next;
-  std::vector<ParentNote> parents{};  // several pages can have the same note
+  std::vector<ParentNote> parents{};   // several pages can have the same note
+  std::optional<Forecast> forecast{};  // if the request had one; earlier releases send none
 };
 
 // Both exist for the requests and answers above. Error: Invalid.

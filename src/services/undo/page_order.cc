@@ -23,6 +23,7 @@ Result<bool> make_room(UndoRequest& shrinking, const SendPage& send) {
 Result<> send_in_key_order(UndoRequest& request, const SendPage& send) {
   for (;;) {
     UndoPage page = TRY(send(request));
+    request.forecast = std::move(page.forecast);
     if (!page.next) return {};
     request.cursor = std::move(*page.next);
   }

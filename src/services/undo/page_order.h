@@ -3,7 +3,8 @@
 // A quota judges each page alone. In the order of the keys, the returning keys can come before the keys whose deletion
 // makes room for them. Deleting first would avoid that, but readers would then find neither set of keys for a while. So
 // the pages follow the keys until a quota refuses one. From there on, a second cursor runs ahead and writes only the
-// shrinking keys, just as far as the first cursor needs room.
+// shrinking keys, just as far as the first cursor needs room. The preview has shown that the result fits
+// (forecast.h).
 #pragma once
 
 #include <functional>
@@ -14,7 +15,8 @@ namespace witan::undo {
 
 using SendPage = std::function<Result<UndoPage>(const UndoRequest&)>;
 
-// Sends the pages from the cursor of `request` to the end. Leaves that cursor at the last page that was sent.
+// Sends the pages from the cursor of `request` to the end. Leaves that cursor at the last page that was sent,
+// and the forecast of that page in `request`.
 Result<> send_in_key_order(UndoRequest& request, const SendPage& send);
 
 // Sends all pages as described above. `last_page` is the cursor of the last page in the preview. That page is not

@@ -12,13 +12,12 @@
 #include "core/store/feature_level.h"
 #include "services/discovery/rows.h"
 #include "services/undo/changes.h"
+#include "services/undo/forecast.h"
 #include "services/undo/key_state.h"
 #include "services/undo/parents.h"
 #include "services/undo/recipes.h"
 
 namespace witan::undo {
-
-namespace {
 
 store::RevertedKey item_of(const PlannedWrite& write) {
   const KeyState& state = write.state;
@@ -38,6 +37,8 @@ store::RevertedKey item_of(const PlannedWrite& write) {
   for (const Parent& parent : state.parents) item.parents.push_back({parent.length, parent.acl, parent.sequence});
   return item;
 }
+
+namespace {
 
 // Returns the reason why an undo must leave the key unchanged (core U2), if there is one. A Consul entry that was ever
 // locked is not deleted, because its lock index would start at 0 again.
@@ -63,20 +64,6 @@ Result<> check_request(const store::Past& past, const UndoRequest& request) {
   TRY(check_in_history(past, request.to));
   if (request.to > request.seen) return fail(Code::Invalid, "the target is newer than the preview");
   return {};
-}
-
-// Rejects a page whose writes could trigger a compaction of the target revision, which the later pages still read.
-Result<> check_room(const store::Past& past, const UndoRequest& request, const Plan& plan) {
-  constexpr size_t kMargin = 3;  // the index and the history of a small key need more memory than its command
-  const bool is_last = !plan.page.next && request.selection == Selection::All;
-  if (is_last || plan.writes.empty()) return {};
-  size_t bytes = 0;
-  for (const PlannedWrite& write : plan.writes) {
-    const store::Version* const replaced = past.version(write.state.key, past.revision());
-    bytes += kMargin * write.state.bytes() + (replaced == nullptr ? 0 : replaced->value.size());
-  }
-  if (past.keeps(request.to, static_cast<int64_t>(bytes))) return {};
-  return short_of_memory();
 }
 
 // Returns store::Revert::memory_ceiling, or 0 if the memory quota alone applies. If the data exceeded the quota before
@@ -117,12 +104,13 @@ class PagePlanner {
     const std::vector<std::string_view> keys = candidates();
     if (!may_read(keys)) return denied();
     std::string next = request_.backup ? request_.backup->end : "";
+    const size_t most_bytes = std::min(kPageBytes, past_.command_limit() - kCommandHeaderBytes);
     size_t bytes = 0;
     for (size_t i = 0; i < keys.size(); ++i) {
       std::optional<Decision> decision = i < kPageKeys ? decide(keys[i]) : std::nullopt;
       if (decision && !is_selected(*decision)) decision.reset();
       if (decision) bytes += decision->write ? decision->write->state.bytes() : keys[i].size();
-      const bool is_page_full = i == kPageKeys || (bytes > kPageBytes && !plan_.page.steps.empty());
+      const bool is_page_full = i == kPageKeys || (bytes > most_bytes && !plan_.page.steps.empty());
       if (is_page_full) {
         next = keys[i];
         break;
@@ -137,6 +125,7 @@ class PagePlanner {
   struct Decision {
     Step step;
     std::optional<PlannedWrite> write{};
+    std::optional<PlannedWrite> deferred{};
     bool shrinks = false;  // the write frees space, so the client may request it early (page_order.h)
     std::vector<ParentNote> notes{};
   };
@@ -265,6 +254,7 @@ class PagePlanner {
       // after all pages, in the order of their creation.
       decision.step.turn = life->last->create_revision;
       decision.step.as_of = at;
+      decision.deferred = std::move(write);
     } else {
       decision.write = std::move(write);
     }
@@ -309,6 +299,7 @@ class PagePlanner {
       decision.write->step = plan_.page.steps.size();
       plan_.writes.push_back(std::move(*decision.write));
     }
+    if (decision.deferred) plan_.deferred.push_back(std::move(*decision.deferred));
     plan_.page.steps.push_back(std::move(decision.step));
   }
 
@@ -340,11 +331,26 @@ Error short_of_memory() {
           "now, and add --from FILE"};
 }
 
+// The last page needs no history after its own writes.
+bool keeps_target(const store::Past& past, const UndoRequest& request, const Plan& plan,
+                  const store::RevertForecast& earlier) {
+  constexpr size_t kMargin = 3;  // the index and the history of a small key need more memory than its command
+  const bool is_last = !plan.page.next && request.selection == Selection::All;
+  if (request.backup || is_last || plan.writes.empty()) return true;
+  size_t bytes = 0;
+  for (const PlannedWrite& write : plan.writes) {
+    const store::Version* const replaced = past.version(write.state.key, past.revision());
+    bytes += kMargin * write.state.bytes() + (replaced == nullptr ? 0 : replaced->value.size());
+  }
+  return past.keeps(request.to, static_cast<int64_t>(bytes), earlier);
+}
+
 Result<Plan> plan_page(const store::Past& past, const UndoRequest& request) {
   TRY(check_request(past, request));
   Plan plan = TRY(PagePlanner(past, request).run());
-  if (request.applies && !request.backup) TRY(check_room(past, request, plan));
+  if (request.applies && !keeps_target(past, request, plan, {})) return short_of_memory();
   plan.memory_ceiling = memory_ceiling_of(past, request);
+  if (request.forecast && !request.applies) plan.page.forecast = extend_forecast(past, request, plan);
   return plan;
 }
 

@@ -22,6 +22,7 @@
 namespace witan::undo {
 
 inline constexpr size_t kPageKeys = 512;
+inline constexpr size_t kCommandHeaderBytes = 2048;  // an upper bound, with the name of the caller
 
 // The data of one store::RevertedKey, which itself has only views.
 struct PlannedWrite {
@@ -35,10 +36,14 @@ struct PlannedWrite {
   bool sets_acl = false;
 };
 
+// The views refer to `write`.
+store::RevertedKey item_of(const PlannedWrite& write);
+
 struct Plan {
   UndoPage page;  // the answer to the client: one step for each key that differs, also if the key is not written
   std::vector<PlannedWrite> writes;
-  int64_t memory_ceiling = 0;  // as in store::Revert
+  std::vector<PlannedWrite> deferred;  // of the steps with a turn; only for the forecast
+  int64_t memory_ceiling = 0;          // as in store::Revert
 
   // The views refer to this object.
   store::Revert command() const;
@@ -48,6 +53,9 @@ struct Plan {
 
 // The error of a page whose writes would make the leader compact the target of the undo.
 Error short_of_memory();
+// False if the page gets that error after the writes of `earlier`.
+bool keeps_target(const store::Past& past, const UndoRequest& request, const Plan& plan,
+                  const store::RevertForecast& earlier);
 
 // A repeated request reports the keys that have their wanted content already as written.
 // Errors: denied(); short_of_memory(); Refused, for a feature level that is too low; OutOfRange; Invalid.

@@ -15,6 +15,7 @@
 #include "core/store/testing/tester.h"
 #include "foundation/base/rng.h"
 #include "services/undo/changes.h"
+#include "services/undo/forecast.h"
 #include "services/undo/page_order.h"
 
 namespace witan::undo {
@@ -83,6 +84,16 @@ struct UndoWorld : store::Tester {
           return plan.page;
         });
     return sent ? std::optional(steps) : std::nullopt;
+  }
+  Forecast forecast(UndoRequest preview, size_t command_limit = SIZE_MAX) const {
+    store::Past limited = past();
+    limited.set_command_limit(command_limit);
+    preview.forecast.emplace();
+    EXPECT_TRUE(send_in_key_order(preview, [&](const UndoRequest& next) {
+      const Plan plan = plan_page(limited, decode<UndoRequest>(encode(next).view()).value()).value();
+      return decode<UndoPage>(encode(plan.page).view());
+    }));
+    return preview.forecast.value();
   }
   void fill(std::string_view folder, int count) {
     for (int i = 0; i < count; ++i) put(fmt::format("{}{}", folder, i));
@@ -250,6 +261,35 @@ TEST(UndoAtAQuota, KeysReplaceOthersInAFullPrefix) {
   }
 }
 
+// Each key has a parent of its own, so directories appear and vanish on all pages.
+TEST(UndoAtAQuota, ForecastAcceptsAnExactFitAndRefusesLess) {
+  for (const int scarce : {0, 1, 2, 3, 4}) {
+    SCOPED_TRACE(scarce);
+    UndoWorld world;
+    for (int i = 0; i < 600; ++i) world.put(fmt::format("/a/v1/{}/key", i));
+    world.must(store::QuotaChange{.prefix = "/a/", .limits_memory = true, .max_memory = 1 << 30});
+    const store::PrefixQuota used = world.store.quotas().front();
+    const int64_t memory = world.past().memory();
+    world.erase_all("/a/");
+    for (int i = 0; i < 300; ++i) world.put(fmt::format("/a/v2/{}/key", i));
+    world.must(store::QuotaChange{.prefix = "/a/"});  // forgets the history
+    const auto lack = [&](int limit) { return limit == scarce ? 1 : 0; };
+    world.must(store::QuotaChange{"/a/", used.bytes - lack(1), used.keys - lack(2), true, used.memory - lack(3)});
+    world.must(store::SettingsChange{.memory_quota_bytes = memory - lack(4)});
+    const UndoRequest request = world.request("/a/", 601);
+    EXPECT_EQ(judge(world.forecast(request)).has_value(), scarce == 0);
+    EXPECT_EQ(world.run_within_quotas(request).has_value(), scarce == 0 || scarce == 4);  // no leader raises NOSPACE
+  }
+}
+
+TEST_F(Undo, ForecastFindsALateKeyThatNoCommandCanHold) {
+  fill("/a/", 600);
+  put("/a/z", std::string(200'000, 'v'));
+  erase_all("/a/");
+  EXPECT_EQ(forecast(request("/a/", 602), 200'000).too_large, "/a/z");
+  EXPECT_TRUE(judge(forecast(request("/a/", 602), 210'000)));
+}
+
 TEST_F(Undo, AnOuterParentKeepsItsAclIfAllChildrenMustGoFirst) {
   fill("/a/v1/", 300);
   const int64_t before = now();
@@ -286,6 +326,9 @@ TEST(UndoAtAQuota, NospaceAdmitsAResultThatFitsOrIsNoLarger) {
     world.must(store::AlarmChange{.member = MemberId(1), .kind = store::AlarmKind::NoSpace, .active = true});
     UndoRequest request = world.request("/a/", 601);
     request.memory_before = world.past().memory();
+    if (one.level == 11) {
+      EXPECT_EQ(judge(world.forecast(request)).has_value(), one.succeeds) << one.wrong_keys;
+    }
     EXPECT_EQ(world.run_within_quotas(request).has_value(), one.succeeds) << one.level << " " << one.wrong_keys;
   }
 }
@@ -295,6 +338,7 @@ TEST_F(Undo, APageThatWouldDropItsOwnHistoryIsRefused) {
   must(store::SettingsChange{.memory_quota_bytes = 2 * past().memory()});
   erase_all("/a/");
   UndoRequest writing = request("/a/", 601);
+  EXPECT_TRUE(forecast(writing).drops_history);
   writing.applies = true;
   EXPECT_EQ(run(writing), short_of_memory().message);
 }

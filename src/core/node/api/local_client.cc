@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/node/ports/asker.h"
+#include "core/store/past.h"
 
 namespace witan::node {
 namespace {
@@ -214,7 +215,11 @@ void LocalClient::history(const Caller& caller, HistoryRequest request, Function
 }
 
 void LocalClient::read_past(const Caller& caller, PastReader reader, Function<void(Answer<store::Revision>)> done) {
-  ask(&QueryPort::read_past, Asker(caller, loop_.wall()), std::move(reader), std::move(done));
+  PastReader with_limit = [limit = max_request_bytes_, reader = std::move(reader)](store::Past past) mutable {
+    past.set_command_limit(limit);
+    reader(past);
+  };
+  ask(&QueryPort::read_past, Asker(caller, loop_.wall()), std::move(with_limit), std::move(done));
 }
 
 void LocalClient::read_log(const Caller& caller, LogRange range, Function<void(Answer<LogPage>)> done) {

@@ -6,6 +6,8 @@
 // member has the history and checks the caller's rights. With --from, the command reads the old keys and sends them
 // with each page.
 //
+// The first pass also judges the whole undo (services/undo/forecast.h), so an undo that cannot fit writes nothing.
+//
 // Both passes name the revision at which the command began. A key that has changed since that revision is left out,
 // because the user has not seen its change in the plan. Pages are separate writes, so an interrupted undo is repeated.
 #include <fmt/format.h>
@@ -13,8 +15,10 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <cstdio>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -33,6 +37,7 @@
 #include "program/cli/recovery/moment.h"
 #include "program/cli/terminal.h"
 #include "services/undo/changes.h"
+#include "services/undo/forecast.h"
 #include "services/undo/page_order.h"
 #include "services/undo/planner.h"
 
@@ -105,11 +110,12 @@ class UndoTally {
     return out;
   }
 
-  std::string json(const undo::UndoRequest& request, bool is_foreign) const {
+  std::string json(const undo::UndoRequest& request, bool is_foreign, std::string_view refusal = {}) const {
     wire::JsonObject out;
     out.field("applied", request.applies).field("to", request.to.value).field("before", request.seen.value);
     for (size_t i = 0; i < undo::kEffects; ++i) out.field(undo::name_of(static_cast<undo::Effect>(i)), counts_.at(i));
     if (is_foreign) out.field("other_cluster", true);
+    if (!refusal.empty()) out.field("refused", refusal);
     return out.line();
   }
 
@@ -149,16 +155,40 @@ class UndoRun {
   Result<> preview(UndoTally& tally) {
     progress_.show("comparing the keys");
     undo::UndoRequest request = request_;
+    request.forecast.emplace();
     Result<> done = undo::send_in_key_order(request, sender(tally));
+    forecast_ = std::move(request.forecast);
     last_page_ = request.cursor.key;
     progress_.clear();
     expected_ = tally.writes();
     return done;
   }
 
+  // Follows preview(). Prints what the user should know before the question.
+  Result<> judge() const {
+    if (!forecast_) {
+      if (!last_page_.empty())
+        print_error("witan: warning: a member is too old to tell whether the whole undo fits the quotas");
+      return {};
+    }
+    TRY(undo::judge(*forecast_));
+    if (!forecast_->drops_history) return {};
+    if (has_recipes_)
+      return fail(
+          Code::Exhausted,
+          "memory is short, so the undo would drop the history that it reads: raise --memory-quota or --history-bytes");
+    print_error("witan: warning: memory is short, so the undo begins with a backup, which needs the role root");
+    return {};
+  }
+
+  // Takes that backup before the first write, because a failure would otherwise stop the undo half way.
+  Result<> secure_source() { return forecast_ && forecast_->drops_history ? rescue_history() : Result<>(); }
+
   Result<> apply(UndoTally& tally) {
     request_.applies = true;
-    Result<> done = undo::send_within_quotas(request_, last_page_, sender(tally));
+    // If the forecast has shown that a long undo fits, then its last page may be divided, too.
+    const std::string undivided = forecast_ && !last_page_.empty() ? last_page_ + '\0' : last_page_;
+    Result<> done = undo::send_within_quotas(request_, undivided, sender(tally));
     if (done) done = run_turns(tally);
     if (done && !rescue_file_.empty()) (void)os::Disk().remove(rescue_file_);
     progress_.clear();
@@ -193,6 +223,17 @@ class UndoRun {
   // Saves the history in a backup before the leader compacts it, and continues from that backup. The backup is a file,
   // so that an interrupted undo can be repeated.
   Result<> rescue_history() {
+    // The right to take a backup is not enough, so an empty page tests the right to undo from one.
+    const undo::UndoRequest probe{
+        .prefix = {}, .to = {}, .seen = request_.seen, .backup = undo::BackupPage(), .keys = {""}};
+    const Result<undo::UndoPage> allowed = call_history<undo::UndoPage>(client_, "Undo", probe);
+    const Result<> saved = allowed ? save_history() : allowed.error();
+    if (saved) return {};
+    return fail(Code::Refused, fmt::format("{} (an automatic backup has failed: {})", undo::short_of_memory().message,
+                                           saved.error().message));
+  }
+
+  Result<> save_history() {
     const std::string path = fmt::format("witan-undo-{}-{}.db", request_.to, request_.seen);
     const auto part = TRY(os::PartFile::create(path));
     const Download download = TRY(download_snapshot(client_, part->file(), progress_));
@@ -220,10 +261,8 @@ class UndoRun {
     Result<undo::UndoPage> page = call_history<undo::UndoPage>(client_, "Undo", request);
     // An undo from a backup restores no recipes. So a plan with recipes fails here, and does not continue without them.
     if (page || page.error() != undo::short_of_memory() || backup_ != nullptr || has_recipes_) return page;
-    const Result<> rescued = rescue_history();
-    if (rescued) return call_undo(std::move(request));
-    return fail(Code::Refused,
-                fmt::format("{} (an automatic backup has failed: {})", page.error().message, rescued.error().message));
+    TRY(rescue_history());
+    return call_undo(std::move(request));
   }
 
   undo::SendPage sender(UndoTally& tally) {
@@ -270,9 +309,10 @@ class UndoRun {
   Progress progress_;
   std::unique_ptr<store::Store> backup_;
   undo::UndoRequest request_;
-  size_t expected_ = 0;       // the writes in the preview
-  std::string last_page_;     // the cursor of the last page in the preview
-  bool has_recipes_ = false;  // the plan restores a deleted recipe
+  std::optional<undo::Forecast> forecast_;  // none: a member of an earlier release has planned a page
+  size_t expected_ = 0;                     // the writes in the preview
+  std::string last_page_;                   // the cursor of the last page in the preview
+  bool has_recipes_ = false;                // the plan restores a deleted recipe
   bool is_foreign_ = false;
   std::string rescue_file_;
   std::set<undo::ParentNote> noted_parents_;
@@ -296,8 +336,15 @@ int fail_undo(const ClientCommand& command, const Arguments& arguments, const Er
   return kError;
 }
 
+int refuse_undo(const ClientCommand& command, const Arguments& arguments, const Error& error) {
+  fail_undo(command, arguments, error);
+  print_error("Nothing was changed, because the undo could not be completed.");
+  return kError;
+}
+
 int apply_undo(const ClientCommand& command, const Arguments& arguments, UndoRun& run, UndoTally& tally) {
   const undo::UndoRequest& request = run.request();
+  if (const Result<> secured = run.secure_source(); !secured) return refuse_undo(command, arguments, secured.error());
   if (const Result<> applied = run.apply(tally); !applied) {
     fail_undo(command, arguments, applied.error());
     print_error(fmt::format(
@@ -322,6 +369,8 @@ int run_undo(const Client& client, const ClientCommand& command, const Arguments
   const Result<undo::Moment> moment =
       arguments.has("--to") ? parse_moment("--to", arguments.text("--to")) : undo::Moment();
   if (!moment) return fail_usage(moment.error().message);
+  if (!arguments.text("PREFIX").empty() && arguments.has("--everything"))
+    print_error("witan: warning: --everything has no effect with a PREFIX that is not empty");
   UndoRun run(client, arguments);
   const Result<std::string> target = run.prepare(*moment);
   if (!target) return fail_undo(command, arguments, target.error());
@@ -334,6 +383,13 @@ int run_undo(const Client& client, const ClientCommand& command, const Arguments
   if (run.is_foreign()) {
     print_error("witan: warning: the backup belongs to another cluster, or to this one before a restore or recovery");
   }
+  if (const Result<> fits = run.judge(); !fits) {
+    if (command.json) print_now(preview.json(run.request(), run.is_foreign(), fits.error().message));
+    refuse_undo(command, arguments, fits.error());
+    return fits.error().code == Code::Refused ? kUnreadable : kError;
+  }
+  // The revision for the way back would be lost, too.
+  if (std::ferror(stdout) != 0) return refuse_undo(command, arguments, {Code::Io, "the plan could not be printed"});
 
   // A script cannot answer a question, so without --yes a script gets only the plan.
   const bool may_ask = !command.json && ::isatty(STDIN_FILENO) == 1 && ::isatty(STDOUT_FILENO) == 1;
@@ -361,6 +417,7 @@ constexpr std::string_view kUndoHelp = R"(Examples:
       takes the keys from a backup or an archive, for a mistake that is older than the history
 
 An undo makes new writes, with ACLs and flags. It leaves out what leases, locks, running recipes and the members own.
+An undo whose result would exceed a quota changes nothing, and its plan has the exit code 1.
 The exit code is 3 if a key was left out because it has a newer change, an unknown ACL, or needs more rights.
 )";
 
