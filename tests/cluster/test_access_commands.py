@@ -246,6 +246,7 @@ def test_acl_commands_print_what_consuls_print(real_consul_program, tmp_path):
                                   stdin='key "a" { policy = "read" }', CONSUL_HTTP_ADDR=agent.consul_listen)
                 role = done.stdout.split()[1] if line.startswith("role create") else role
                 text = re.sub(r"(Time|Hash|Index):( +)\S.*", r"\1:\2", done.stdout + done.stderr)
+                text = re.sub(r"witan: warning: .*\n", "", text)
                 text = re.sub(r"\w{8}(-\w{4}){3}-\w{12}", "ID", text)
                 lines.append((line, done.returncode, sorted(text.splitlines())))  # Consul lists links in any order
             assert "copy" in consul(agent, secret, "acl", "token", "list", program=program)

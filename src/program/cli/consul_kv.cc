@@ -1,9 +1,13 @@
 // `consul kv`.
+#include <algorithm>
+#include <cstdint>
 #include <utility>
+#include <vector>
 
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
+#include "foundation/http/consul_error.h"
 #include "foundation/os/input_file.h"
 #include "foundation/wire/json.h"
 #include "program/cli/consul_actions.h"
@@ -13,6 +17,7 @@ namespace witan::cli {
 namespace {
 
 constexpr char kQueryFailed[] = "Error querying Consul agent";
+constexpr char kImportFailed[] = "Error! Failed writing data for key ";
 constexpr size_t kMaxKvValueMiB = 64;  // more than any server accepts
 constexpr size_t kMaxKvImportMiB = 1024;
 
@@ -56,6 +61,26 @@ Result<int> print_key_names(const ConsulClient& client, ConsulUrl url, const GoF
   for (const std::string& key : document.root().texts()) print_line(key);
   TRY(document.check());
   return 0;
+}
+
+// A listing omits the entries that the caller may not read, but the read of one such entry is denied. So a name that
+// only a rule for the whole prefix covers shows whether the caller has such a rule.
+void warn_of_partial_export(const ConsulClient& client, const std::string& prefix) {
+  const Result<ConsulAnswer> probe = client.call("GET", ConsulUrl("kv/" + prefix + "~export"));
+  if (probe || http::consul_status(probe.error()) != 403) return;
+  print_error(fmt::format(
+      "witan: warning: you may not read all entries with the prefix '{}', so the export may be incomplete", prefix));
+}
+
+// Lets the server judge the name of each entry, the right to write it, and the largest value. The condition of these
+// writes is never true.
+Result<> rehearse_import(const ConsulClient& client, const std::vector<KvPair>& pairs) {
+  const auto largest = std::ranges::max_element(pairs, {}, [](const KvPair& pair) { return pair.value.size(); });
+  for (const KvPair& pair : pairs) {
+    const ConsulUrl url = ConsulUrl("kv/" + pair.key).with("cas", uint64_t{INT64_MAX});
+    TRY(in_context(kImportFailed + pair.key, client.change("PUT", url, &pair == &*largest ? pair.value : "")));
+  }
+  return {};
 }
 
 }  // namespace
@@ -119,6 +144,7 @@ Result<int> consul_kv_delete(const ConsulClient& client, const GoFlags& flags) {
 Result<int> consul_kv_export(const ConsulClient& client, const GoFlags& flags) {
   const std::string prefix = TRY(key_argument(flags, true));
   const KvPairs found = TRY(in_context(kQueryFailed, client.read(ConsulUrl("kv/" + prefix).with("recurse"))));
+  warn_of_partial_export(client, prefix);
   if (found.pairs.empty()) return print_line("[]");
   print_line("[");
   for (const KvPair& pair : found.pairs) {
@@ -129,7 +155,7 @@ Result<int> consul_kv_export(const ConsulClient& client, const GoFlags& flags) {
   return print_line("]");
 }
 
-// Reads the whole input first, so that a malformed input changes nothing.
+// Judges the whole input first, so that a malformed or forbidden entry changes nothing.
 Result<int> consul_kv_import(const ConsulClient& client, const GoFlags& flags) {
   if (flags.arguments.empty()) return fail(Code::Invalid, "Error! Missing DATA argument");
   const std::string& source = flags.arguments[0];
@@ -145,9 +171,15 @@ Result<int> consul_kv_import(const ConsulClient& client, const GoFlags& flags) {
     pairs.back().value = TRY(decoded_base64(in["value"].text(), pairs.back().key));
   }
   TRY(in_context(malformed, document.check()));
+  TRY(rehearse_import(client, pairs));
   for (const KvPair& pair : pairs) {
     const ConsulUrl url = ConsulUrl("kv/" + pair.key).with("flags", pair.flags);
-    TRY(in_context("Error! Failed writing data for key " + pair.key, client.change("PUT", url, pair.value)));
+    const Result<bool> written = in_context(kImportFailed + pair.key, client.change("PUT", url, pair.value));
+    if (!written) {
+      return fail(written.error().code,
+                  fmt::format("{}; {} of {} entries are imported: repeat the command to complete the import",
+                              written.error().message, &pair - pairs.data(), pairs.size()));
+    }
     print_line("Imported: " + pair.key);
   }
   return 0;

@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 #include "foundation/os/input_file.h"
 #include "foundation/wire/json_object.h"
+#include "program/cli/terminal.h"
 
 namespace witan::cli {
 namespace {
@@ -171,6 +172,10 @@ Result<size_t> add_acl_links(AclBody& body, const wire::Json& old, bool keep_old
       if (flag == "service-identity") services.insert(value.substr(0, value.find(':')));
     }
     const bool keep = keep_old || flags.is_on(list.merge_flag) || (links.empty() && list.field == "TemplatedPolicies");
+    if (!keep && links.empty() && !flags.is_on("no-merge") && !old[list.field].items().empty()) {
+      print_error(fmt::format("witan: warning: the update removes these {}, which -{} would keep: {}", list.field,
+                              list.merge_flag, old[list.field].encoded()));
+    }
     for (const wire::Json& link : keep ? old[list.field].items() : std::vector<wire::Json>()) {
       if (!services.contains(link["ServiceName"].text())) links.push_back(link.encoded());
     }

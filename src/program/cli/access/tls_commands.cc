@@ -37,7 +37,11 @@ bool has_pem_files(const std::string& stem) {
 Result<int> save_pem_files(const std::string& stem, const os::CertifiedKey& made) {
   if (has_pem_files(stem)) return fail(Code::Exists, stem + ".pem or its key already exists");
   TRY(os::write_new_file(stem + "-key.pem", made.key, os::FileReaders::Owner));
-  TRY(os::write_new_file(stem + ".pem", made.certificate, os::FileReaders::All));
+  if (const Result<> saved = os::write_new_file(stem + ".pem", made.certificate, os::FileReaders::All); !saved) {
+    std::error_code ignored;
+    std::filesystem::remove(stem + "-key.pem", ignored);  // which would block the next attempt
+    return saved.error();
+  }
   print_line(fmt::format("==> Saved {}.pem", stem));
   return print_line(fmt::format("==> Saved {}-key.pem", stem));
 }

@@ -87,12 +87,31 @@ int change_quota(const Client& client, const ClientCommand& command, const Argum
   return error.code == Code::NotFound ? kMissing : kError;
 }
 
+// `quota set` replaces all limits, so a user who only wants to raise one of them loses the others.
+void warn_of_dropped_limits(const witanpb::Quota& old, const Arguments& arguments) {
+  const auto warn = [&](std::string_view flag, int64_t limit) {
+    if (limit == kUnlimited || arguments.has(flag)) return;
+    print_error(fmt::format("witan: warning: the earlier limit {} {} is removed, because this command does not name it",
+                            flag, limit));
+  };
+  warn("--bytes", old.max_bytes());
+  warn("--keys", old.max_keys());
+  warn("--memory", old.limits_memory() ? old.max_memory() : kUnlimited);
+}
+
 int set_quota(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   if (!arguments.has("--bytes") && !arguments.has("--keys") && !arguments.has("--memory")) {
     return fail_usage("a quota needs --memory, or --bytes, --keys or both");
   }
+  const Result<std::string> answer = call_member(client, "/witan.Quotas/List", "", client::Api::Effect::Reads);
+  if (!answer) return fail_reading(command, "change the quota", answer.error());
   const int code = change_quota(client, command, arguments);
-  return code == kDone ? list_quotas(client, command, arguments) : code;
+  if (code != kDone) return code;
+  const witanpb::QuotaList before = parse_response<witanpb::QuotaList>(*answer).value_or(witanpb::QuotaList());
+  for (const witanpb::Quota& old : before.quotas()) {
+    if (old.prefix() == arguments.text("PREFIX")) warn_of_dropped_limits(old, arguments);
+  }
+  return list_quotas(client, command, arguments);
 }
 
 int remove_quota(const Client& client, const ClientCommand& command, const Arguments& arguments) {

@@ -95,6 +95,9 @@ class Grant {
     if (!makes_context() && files_.prints_context())
       return fail(Code::Exists, name_ + " exists: add --renew for a new context, or leave out --file to add rights");
     if (makes_context()) TRY(files_.prepare_context());
+    if (!makes_context() && arguments_.has("--file") && !arguments_.has("--certificate")) {
+      print_error("witan: warning: --file has no effect for an existing user without --renew");
+    }
     return arguments_.has("--certificate") ? files_.prepare_certificate(arguments_.text("--certificate")) : Result<>();
   }
 

@@ -21,9 +21,12 @@ Result<std::vector<std::string>> authorities_in_use(const os::Context& context) 
   return std::vector(context.authorities().begin(), context.authorities().end());
 }
 
-// Fails if the file cannot be written.
+// Fails if the file cannot be written. The draft finds a full disk before a renewal has ended the old credentials.
 Result<bool> would_replace_file(const std::string& path) {
-  TRY(os::ReplacedFile(path, 0600).check());
+  constexpr size_t kDraftBytes = 16 << 10;  // more than a context and a certificate together
+  os::ReplacedFile file(path, 0600);
+  TRY(file.check());
+  TRY(file.draft(std::string(kDraftBytes, ' ')));
   std::error_code ignored;
   return std::filesystem::exists(path, ignored);
 }
