@@ -26,6 +26,20 @@ class JsonLines(logging.Formatter):
         return json.dumps({"time": record.created, "level": record.levelname, "logger": record.name, "text": message})
 
 
+def with_settled_switch(words: list[str], switch: str) -> list[str]:
+    """Reads `switch=VALUE` as the program `witan` does. Leaves other values to argparse, which refuses them."""
+    settled: list[str] = []
+    for word in words:
+        name, _, value = word.partition("=")
+        if name == switch and value.lower() in {"true", "t", "yes", "y", "on", "enable", "1"}:
+            settled.append(switch)
+        elif name == switch and value.lower() in {"false", "f", "no", "n", "off", "disable", "0"}:
+            settled = [earlier for earlier in settled if earlier != switch]
+        else:
+            settled.append(word)
+    return settled
+
+
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m witan")
     parser.add_argument("--version", action="version", version=witan.__version__)
@@ -37,7 +51,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--name", default="", help="for `witan task list` (default HOST:PID)")
     add("--grace", type=float, default=20, metavar="SECONDS", help="for running tasks at a stop (default %(default)s)")
     add("--json", action="store_true", help="log in JSON lines, unless the module sets up logging")
-    return parser.parse_args()
+    return parser.parse_args(with_settled_switch(sys.argv[1:], "--json"))
 
 
 def find_queue(target: str) -> witan.TaskQueue[Any]:

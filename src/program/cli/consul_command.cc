@@ -15,6 +15,7 @@
 #include "program/cli/connection_advice.h"
 #include "program/cli/consul_actions.h"
 #include "program/cli/consul_flags.h"
+#include "program/cli/idle_flags.h"
 #include "program/cli/mesh/actions.h"
 #include "program/cli/operators/actions.h"
 #include "program/cli/status.h"
@@ -209,6 +210,12 @@ Result<int> run_consul_action(const ConsulCommand& command, std::span<const std:
   if (flags.arguments.size() > most && !command.arguments.contains("...")) {
     return fail(Code::Invalid, fmt::format("Too many arguments (expected {}, got {})", most, flags.arguments.size()));
   }
+  const auto is_given = [&](std::string_view flag) {
+    const std::string value = flags.text(flag.substr(1));
+    return !value.empty() && value != "false";
+  };
+  for (const std::string& line : idle_flag_warnings(fmt::format("consul {}", command.name), is_given))
+    print_error(line);
   if (offline) return command.action({}, flags);
   const ConsulClient client = TRY(in_context("Error connecting to Consul agent", read_consul_client(flags)));
   warn_if_anonymous_in_datacenter(client);
@@ -244,6 +251,7 @@ int run_consul_command(std::span<const std::string> words, HclReader read) {
     const std::vector<std::string_view> name = config::words_in(command.name);
     if (words.size() < name.size() || !std::equal(name.begin(), name.end(), words.begin())) continue;
     Result<int> code = run_consul_action(command, words.subspan(name.size()), read);
+    std::fflush(stdout);
     if (std::ferror(stdout) != 0) code = fail(Code::Io, "Error! The output could not be written");
     if (!code) print_error(code.error().message);
     return code.value_or(1);

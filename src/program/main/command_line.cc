@@ -10,6 +10,7 @@
 #include <CLI/CLI.hpp>
 
 #include "foundation/base/printable.h"
+#include "program/cli/idle_flags.h"
 #include "program/cli/recovery/archive_reading.h"
 #include "program/cli/recovery/moment.h"
 #include "program/cli/status.h"
@@ -17,6 +18,7 @@
 #include "program/main/completion.h"
 #include "program/main/help_command.h"
 #include "program/main/server_command.h"
+#include "program/main/switches.h"
 #include "program/server/version.h"
 #include "program/settings/agent_config.h"
 #include "program/settings/cluster_settings.h"
@@ -45,7 +47,7 @@ constexpr std::string_view kExamples = R"(Examples:
       creates a cluster from the data of a stopped ZooKeeper, including its sessions; --dry-run only reads the data
   witan import etcd snapshot.db --data-dir /var/lib/witan
       creates a cluster from a snapshot of etcd, for `witan etcd` or `witan serve`; `witan export etcd` leads back
-  witan restore backup.db --data-dir /var/lib/witan
+  witan restore backup.db --data-dir /var/lib/witan --end-sessions
       creates a cluster from a backup made by `witan backup backup.db`
   witan recover --data-dir /var/lib/witan --dry-run
       after the majority is lost: shows the state of this stopped member; without --dry-run makes it a new cluster
@@ -301,7 +303,9 @@ CLI::App* declare_import(CLI::App& app, ImportArguments& arguments) {
       "Create a cluster of one member from ZooKeeper's snapshots and transaction logs: nodes, ACLs, sessions.");
   zookeeper->add_option("DIR", arguments.options.data_dir, "dataDir of zoo.cfg; no server may be running on it")
       ->required();
-  zookeeper->add_option("--data-log-dir", arguments.options.data_log_dir, "dataLogDir of zoo.cfg, if it has one")
+  zookeeper
+      ->add_option("--data-log-dir", arguments.options.data_log_dir,
+                   "dataLogDir of zoo.cfg, if it has one; DIR itself if no transaction log exists")
       ->type_name("DIR");
   zookeeper->add_flag("--dry-run", arguments.dry_run, "read and check all data and print a report; change nothing");
   zookeeper->add_flag("--json", arguments.options.json, "with --dry-run: print all contents as JSON");
@@ -381,7 +385,8 @@ CLI::App* declare_restore(CLI::App& app, RestoreArguments& arguments) {
       "\nFor several members, run it on each with the same FILE, --initial-cluster and --initial-cluster-token, then\n"
       "start them. The data directory must be empty. `witan serve` takes the same settings afterwards.\n"
       "For other dialects, append the command of the server: `-- etcd FLAGS`, `-- zookeeper zoo.cfg` or\n"
-      "`-- consul agent FLAGS`.\n");
+      "`-- consul agent FLAGS`.\n"
+      "Add --end-sessions, unless all clients are stopped.\n");
   restore->get_formatter()->column_width(38);
   restore
       ->add_option("FILE", arguments.options.file,
@@ -482,7 +487,8 @@ CLI::App* declare_recover(CLI::App& app, RecoverArguments& arguments) {
       "recover", "After a permanent loss of the majority: make one stopped member the only member of a new cluster.");
   recover->footer(
       "\nThe new cluster has all keys of this member, whose state is printed first. Use --dry-run on every member\n"
-      "that is left, and recover the member with the newest log. The others join it with empty data directories.\n");
+      "that is left, and recover the member with the newest log. The others join it with empty data directories.\n"
+      "Add --end-sessions, unless all clients are stopped.\n");
   recover->get_formatter()->column_width(38);
   recover->add_flag("--dry-run", arguments.options.dry_run, "print the member's state; change nothing");
   recover->add_flag("--json", arguments.options.json, "with --dry-run: print the state as JSON");
@@ -630,13 +636,27 @@ std::optional<Invocation> foreign_invocation(const std::vector<std::string>& arg
   return std::nullopt;
 }
 
+Invocation with_warnings(Invocation invocation, const CLI::App& first) {
+  if (invocation.exit_code != 0) return invocation;
+  std::string name = first.get_name();
+  const CLI::App& command = innermost_command(first, name);
+  const auto is_given = [&](std::string_view flag) {
+    const CLI::Option* const option = command.get_option_no_throw(std::string(flag));
+    return option != nullptr && option->count() > 0;
+  };
+  std::ranges::copy(cli::idle_flag_warnings(name, is_given), std::back_inserter(invocation.warnings));
+  return invocation;
+}
+
 Invocation read_with(CLI::App& app, const std::vector<Command>& commands, std::vector<std::string> arguments) {
   const auto parsed = [&] {
     return std::ranges::find_if(commands, [](const Command& command) { return command.app->parsed(); });
   };
+  Result<std::vector<std::string>> words = settle_switches(app, std::move(arguments));
+  if (!words) return usage_error(words.error().message);
   try {
-    std::ranges::reverse(arguments);  // CLI11 expects them in reverse order
-    app.parse(std::move(arguments));
+    std::ranges::reverse(*words);  // CLI11 expects them in reverse order
+    app.parse(std::move(*words));
   } catch (const CLI::CallForHelp&) {
     if (parsed() == commands.end()) return {.text = app.help(), .exit_code = 0};
     return {.text = help_of(*parsed()->app), .exit_code = 0};
@@ -649,7 +669,8 @@ Invocation read_with(CLI::App& app, const std::vector<Command>& commands, std::v
   const std::vector<std::string> rest = unused_arguments(app);
   if (parsed() != commands.end()) {
     const CLI::App& command = *parsed()->app;
-    return rest.empty() ? parsed()->act(command) : usage_error(unknown_argument(rest.front(), command));
+    return rest.empty() ? with_warnings(parsed()->act(command), command)
+                        : usage_error(unknown_argument(rest.front(), command));
   }
   if (rest.empty()) return usage_error("a command is missing: witan serve runs a server, witan --help shows more");
   return usage_error(unknown_command(rest.front(), app));

@@ -93,6 +93,7 @@ struct Invocation {
   std::optional<cli::ClientCommand> client;
   std::string text;   // complete lines
   int exit_code = 0;  // 0: `text` goes to standard output; 2: wrong usage, and `text` is one line for standard error
+  std::vector<std::string> warnings{};  // lines for standard error
 };
 
 // `arguments` does not contain the program's name.

@@ -16,6 +16,7 @@
 #include "foundation/base/printable.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/consul_command.h"
+#include "program/main/switches.h"
 
 namespace witan::server {
 namespace {
@@ -70,7 +71,10 @@ std::string help_json(const CLI::App& command) {
     return wire::JsonObject().field("name", part->get_name()).field("summary", part->get_description()).text();
   };
   const auto option_json = [](const CLI::Option* option) {
-    return wire::JsonObject().field("name", option->get_name()).field("summary", option->get_description()).text();
+    wire::JsonObject json;
+    json.field("name", option->get_name()).field("summary", option->get_description());
+    if (is_switch(*option)) json.field("switch", true);
+    return json.text();
   };
   wire::JsonObject out;
   out.field("name", command.get_name()).field("summary", command.get_description());

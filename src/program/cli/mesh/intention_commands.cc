@@ -37,6 +37,9 @@ Result<std::string> intention_of_flags(const GoFlags& flags) {
   if (flags.is_on("allow") && flags.is_on("deny"))
     return fail(Code::Invalid, "Only one of -allow or -deny may be specified.");
   TRY(check_pair(flags));
+  if (flags.text("allow") == "false" && !flags.is_on("deny")) {
+    print_error("witan: warning: -allow=false has no effect, as in Consul: only -deny denies the connections");
+  }
   wire::TextMap meta;
   for (const std::string& pair : flags.all("meta")) {
     const size_t equals = pair.find('=');

@@ -8,6 +8,7 @@
 #include "program/cli/cluster/backup_file.h"
 #include "program/cli/recovery/archive_reading.h"
 #include "program/cli/recovery/backup_place.h"
+#include "program/cli/terminal.h"
 #include "services/undo/changes.h"
 
 namespace witan::cli {
@@ -30,6 +31,9 @@ Result<BackupSource> BackupSource::open(const BackupFlags& flags, Progress& prog
   auto disk = TRY(disk_of(flags.path));
   BackupSource source(flags.path, std::move(disk), progress);
   const bool is_archive = TRY(is_folder(*source.disk_, flags.path));
+  if (!is_archive && (!flags.key_file.empty() || !flags.history.empty())) {
+    print_error("witan: warning: --key-file and --history have no effect with a file of `witan backup`");
+  }
   if (!is_archive) return source;
   source.folder_.emplace(TRY(archive_folder(*source.disk_, flags.path, flags.key_file)));
   const Histories histories = TRY(read_histories(*source.folder_));
