@@ -1,6 +1,6 @@
 // Imports damaged snapshots of etcd. The input is either a list of changes to the bytes of a valid database, or a list
 // of records. Checks that each error has an offset or a remedy, and that an accepted store survives Witan's snapshot
-// and an export.
+// and an export. The readers of origins get the database, and the input as a backup of Witan.
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -13,6 +13,7 @@
 #include "program/migrate/etcd/export.h"
 #include "program/migrate/etcd/import.h"
 #include "program/migrate/etcd/key_records.h"
+#include "program/migrate/etcd/origin.h"
 #include "program/migrate/etcd/testing/memory_file.h"
 
 namespace witan::migrate::etcd {
@@ -65,6 +66,11 @@ void fuzz(std::string_view bytes) {
   const uint8_t kind = input.byte();
   MemoryFile file =
       kind >= 128 ? damaged_database(input) : database_of(bytes.substr(bytes.empty() ? 0 : 1, 200), kind - 1);
+  const Result<Origin> origin = origin_of_snapshot(file);
+  CHECK(origin, "{}", origin.error().message);
+  MemoryFile backup{std::string(bytes)};
+  const Result<Origin> label = origin_of_backup(backup);
+  CHECK(label && repeats_revision(backup, *label), "damage must only leave the origin unknown");
   const Result<Imported> imported = import_snapshot(file, Checksum::Optional, ignore_progress);
   if (!imported) {
     const Error& error = imported.error();

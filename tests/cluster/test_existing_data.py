@@ -1,7 +1,12 @@
 """No command serves an empty store in a directory that has the data of another service."""
 
+import re
+import shlex
+
 import harness
 import pytest
+from commands import witan
+from etcd_command import WitanAsEtcd
 
 COMMANDS = ["serve", "zookeeper", "consul"]
 
@@ -65,6 +70,36 @@ def test_directory_of_a_member_opens_beside_other_data(command, tmp_path):
 def test_separate_log_directory_of_zookeeper_is_refused(tmp_path):
     touch(tmp_path / "logs/version-2/log.1")
     assert "logs has data of ZooKeeper" in first_start("zookeeper", tmp_path / "data", f"dataLogDir={tmp_path}/logs")
+
+
+def suggested_import(text):
+    return shlex.split(re.search("`witan (import [^`]+)`", text)[1])
+
+
+def test_suggested_import_of_zookeeper_has_the_log_directory_and_quotes(make_cluster, tmp_path):
+    data, logs, source = tmp_path / "the data", tmp_path / "ops' logs", make_cluster(1).endpoints
+    witan("export", "zookeeper", data, endpoints=source)
+    (logs / "version-2").mkdir(parents=True)
+    words = suggested_import(first_start("zookeeper", data, f"dataLogDir={logs}"))
+    assert words[2:5] == [str(data), "--data-log-dir", str(logs)]
+    witan(*words)
+    assert "ready to serve" in first_start("zookeeper", data, f"dataLogDir={logs}")
+
+
+@pytest.mark.long
+def test_suggested_imports_of_etcd_make_one_cluster(make_cluster, tmp_path):
+    witan("export", "etcd", tmp_path / "etcd.db", endpoints=make_cluster(1).endpoints)
+    with harness.Cluster("etcd", 2, tmp_path, server_class=WitanAsEtcd) as cluster:
+        for server in cluster:
+            server.kill()
+            server.data_dir.rename(tmp_path / f"{server.name}.old")
+            touch(server.data_dir / "member/snap/db")
+            words = suggested_import(witan("check", "etcd", *server.argv()[1:]))
+            (server.data_dir / "member").rename(tmp_path / f"{server.name}.member")
+            witan(*({"FILE": tmp_path / "etcd.db", "NEW": server.data_dir}.get(word, word) for word in words))
+        cluster.start()
+        witan("put", "k", "v", endpoints=cluster[0].endpoint)
+        assert witan("get", "k", endpoints=cluster[1].endpoint) == "v"
 
 
 def test_new_member_deletes_only_its_own_leftovers(tmp_path):

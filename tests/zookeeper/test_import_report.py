@@ -7,6 +7,7 @@ import subprocess
 
 import harness
 import pytest
+from commands import run_witan, witan
 
 # The only file of a ZooKeeper 3.8.0 that was started and stopped.
 UNUSED_SNAPSHOT = (
@@ -21,11 +22,28 @@ def run_import(tmp_path):
     return lambda *flags: subprocess.check_output([harness.require_witan(), "import", "zookeeper", tmp_path, *flags])
 
 
-def test_unused_zookeeper_is_imported_and_served(run_import, make_cluster):
+def test_unused_zookeeper_is_imported_and_served(run_import, make_cluster, tmp_path):
     member = make_cluster(1, start=False)[0]
-    run_import("--data-dir", member.data_dir, "--peer-listen", member.peer_port.address, "--initial-cluster-token=t1")
+    run_import("--data-dir", member.data_dir, "--peer-listen", member.peer_port.address, "--initial-cluster-token=t1",
+               "--data-log-dir", tmp_path)
     member.start().wait_ready()
     assert harness.etcdctl(member.endpoint, "put", "/a", "1").out == "OK\n"
+
+
+@pytest.mark.usefixtures("run_import")
+def test_import_that_may_lose_znodes_fails(tmp_path):
+    words = ["import", "zookeeper", tmp_path, "--data-dir", tmp_path / "new"]
+    logs = ["--data-log-dir", tmp_path / "logs"]
+    (tmp_path / "logs").mkdir()
+    assert "an import would fail" in run_witan(*words[:3], "--dry-run", code=0).stderr
+    for flags in ([], logs):
+        assert "has no transaction log" in witan(*words, *flags, code=1)
+    (tmp_path / "logs/version-2").mkdir()
+    (tmp_path / "snapshot.5").write_bytes(b"ZKSN")
+    assert "snapshot.5 is damaged" in witan(*words, *logs, code=1)
+    assert not (tmp_path / "new").exists()
+    (tmp_path / "snapshot.5").unlink()
+    witan(*words, *logs)
 
 
 def test_snapshot_has_its_size_under_both_names(run_import):

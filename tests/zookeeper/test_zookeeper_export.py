@@ -51,6 +51,28 @@ def test_zookeeper_serves_an_equal_tree_and_continues_its_sessions(make_zookeepe
     assert "/implied/by/etcd" in [node["path"] for node in read(leader.data_dir)["nodes"]]
 
 
+def test_later_state_gets_a_higher_zxid_and_equal_states_get_one_zxid(make_zookeeper, tmp_path):
+    (member,) = make_zookeeper(kind="witan")
+    rehearsal = export(tmp_path / "rehearsal", "--endpoints", member.endpoint)
+    witan("put", "/later", "1", endpoints=member.endpoint)
+    member.stop()
+    one, other = (export(tmp_path / name, "--data-dir", member.data_dir) for name in ("one", "other"))
+    assert rehearsal["zxid"] < one["zxid"] == other["zxid"] < 2**53
+
+
+@pytest.mark.long
+def test_server_that_kept_a_rehearsal_gets_the_final_data(make_zookeeper):
+    (member,), cluster = make_zookeeper(kind="witan"), make_zookeeper(3, kind="zookeeper", start=False)
+    witan("put", "/colour", "rehearsal", endpoints=member.endpoint)
+    export(cluster[2].data_dir, "--endpoints", member.endpoint)
+    witan("put", "/colour", "final", endpoints=member.endpoint)
+    export(cluster[0].data_dir, "--endpoints", member.endpoint)
+    shutil.copytree(cluster[0].data_dir, cluster[1].data_dir)
+    for server in cluster.start():
+        with connect(server) as session:
+            assert session.value(zk.get_data("/colour"))[0] == b"final"
+
+
 def test_containers_and_ttl_nodes_still_end(make_zookeeper):
     (member,) = make_zookeeper(kind="witan")
     with connect(member) as session:
@@ -83,7 +105,8 @@ def test_member_refuses_its_old_data_beside_an_export_until_a_new_import(tmp_pat
         export(server.data_dir, "--data-dir", server.data_dir)
         assert server.start().wait_exit(30) != 0 and server.output.wait_for("has gone back to ZooKeeper", 10)
         shutil.rmtree(server.data_dir / "witan")
-        witan("import", "zookeeper", server.data_dir, "--data-dir", server.data_dir / "witan")
+        witan("import", "zookeeper", server.data_dir, "--data-log-dir", server.data_dir,
+              "--data-dir", server.data_dir / "witan")
         server.start().wait_ready()
 
 

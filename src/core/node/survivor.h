@@ -2,6 +2,7 @@
 // only member of a new cluster.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
 
@@ -23,6 +24,7 @@ struct Survivor {
   // The state after all entries of the log. The last entries may not have been committed, but all committed entries
   // that reached this member are included.
   std::unique_ptr<store::Store> store;
+  uint64_t unconfirmed = 0;  // commands in `store` that the files do not show as committed
 };
 
 // Reads the directory of a stopped member without changing it. The result holds the directory's lock. Blocks until the
@@ -30,9 +32,20 @@ struct Survivor {
 // Refused (see settle_first_level(), also for `written_at`).
 Result<Survivor> read_survivor(const std::string& data_dir, const DiskContext& context, uint32_t written_at = 0);
 
-// Reads the state that a member has applied, without its lock, so the member may run. The last 100 ms may be missing.
-// Errors: as above. NotFound and Corrupt can also mean that the member has changed a file meanwhile.
-Result<std::unique_ptr<store::Store>> read_committed_state(const std::string& data_dir, const DiskContext& context);
+enum class MemberProcess : uint8_t { Running, Stopped };
+
+struct StateCopy {
+  std::unique_ptr<store::Store> store;
+  uint64_t cluster_id = 0;
+  bool has_other_voters = false;  // which may have committed entries that this member lacks
+  uint64_t unconfirmed = 0;       // as in Survivor
+};
+
+// Reads the state of a member without its lock. The commit index on disk lags behind the acknowledged writes, so the
+// copy has the whole log of a stopped member, and of the only voter. Of any other member it has the applied entries,
+// of which the last 100 ms may be missing.
+// Errors: as above. NotFound and Corrupt can also mean that a running member has changed a file meanwhile.
+Result<StateCopy> copy_state(const std::string& data_dir, const DiskContext& context, MemberProcess process);
 
 // Makes the member the only voter of a new cluster with a new id, on the state that was read. The other members are
 // recorded as removed, and both clusters refuse connections of each other. After an error the directory is unchanged.

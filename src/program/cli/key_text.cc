@@ -3,9 +3,6 @@
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
-#include <absl/strings/ascii.h>
-#include <absl/strings/str_replace.h>
-#include <algorithm>
 #include "foundation/base/json.h"
 #include "foundation/base/printable.h"
 #include "foundation/base/utf8.h"
@@ -48,12 +45,6 @@ std::string one_line_of(std::string_view bytes) {
     }
   }
   return printable(out);
-}
-
-std::string shell_word(const std::string& text) {
-  const auto is_plain = [](char c) { return absl::ascii_isalnum(c) || std::string_view("-_.,:/=").contains(c); };
-  if (!text.empty() && std::ranges::all_of(text, is_plain)) return text;
-  return '\'' + absl::StrReplaceAll(printable(text), {{"'", R"('\'')"}}) + '\'';
 }
 
 std::string counted(size_t count, std::string_view one, std::string_view many) {

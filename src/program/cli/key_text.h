@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "foundation/base/shell_word.h"
 #include "witan/client.h"
 #include "witan/election.h"
 
@@ -22,8 +23,7 @@ std::string json_of(const Leader& leader);
 // The bytes on one line: control characters, backslashes and bytes that are not UTF-8 are written as in C.
 std::string one_line_of(std::string_view bytes);
 
-// Quotes a text for a command that the user may copy.
-std::string shell_word(const std::string& text);
+using witan::shell_word;
 
 // "1 replica", "3 replicas"
 std::string counted(size_t count, std::string_view one, std::string_view many = {});

@@ -45,15 +45,8 @@ Result<node::Backup> backup_from_etcd(const std::string& path, env::Disk& disk, 
 
 Result<node::Backup> backup_from_zookeeper(const migrate::zookeeper::Options& directories, env::Disk& disk,
                                            std::string& report) {
-  const migrate::zookeeper::Listing files = TRY(migrate::zookeeper::list_files(disk, directories.data_dir));
-  // `witan import` only notes this loss. Here, clients would be served before an operator has read the note.
-  if (files.logs.empty() && directories.data_log_dir.empty()) {
-    return fail(Code::Invalid,
-                fmt::format("{0} has no transaction log, so the writes after its snapshot would be lost: name "
-                            "dataLogDir of zoo.cfg in --restore-log-dir, or name {0} there if no log exists",
-                            directories.data_dir));
-  }
   migrate::zookeeper::Imported imported = TRY(migrate::zookeeper::read_directory(disk, directories));
+  TRY(migrate::zookeeper::check_complete(disk, directories, imported, "--restore-log-dir"));
   auto state = TRY(migrate::zookeeper::make_store(imported));
   TRY(migrate::zookeeper::compare(*state, imported));
   report += migrate::zookeeper::describe(imported);

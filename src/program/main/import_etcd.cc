@@ -1,6 +1,9 @@
 #include "program/main/import_etcd.h"
 
+#include <cstdint>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -9,6 +12,7 @@
 #include "program/cli/cluster/backup_file.h"
 #include "program/cli/cluster/contents.h"
 #include "program/cli/cluster/progress.h"
+#include "program/main/restore.h"
 #include "program/migrate/etcd/import.h"
 #include "program/server/node_options.h"
 
@@ -24,16 +28,27 @@ Result<> check_import_target(const ImportEtcd& options, const config::Config& ta
   return node::check_vacant(node_options(target), disk);
 }
 
+// A database consists of whole sectors, so further bytes are its checksum.
+Result<std::string> warning_about_skipped_hash(const std::string& path, env::Disk& disk) {
+  constexpr uint64_t kSectorBytes = 512;
+  const auto file = TRY(disk.open(path, env::OpenMode::Read));
+  if (TRY(file->size()) % kSectorBytes != 0) return "--skip-hash-check has no effect with a file that has a checksum";
+  return "the database of one member may lack acknowledged writes, because after a crash the last writes are only in "
+         "etcd's log: if you can, start etcd and save a snapshot with `witan backup FILE --endpoints ADDRESS`";
+}
+
 }  // namespace
 
 Result<migrate::etcd::Imported> read_etcd_snapshot(const ImportEtcd& options, env::Disk& disk,
                                                    const migrate::etcd::OnProgress& progress) {
   using migrate::etcd::Checksum;
   if (disk.list(options.file)) {
-    return fail(Code::Invalid,
-                fmt::format("{} is a directory: save a snapshot of the running etcd with `witan backup`, "
-                            "and name that file",
-                            options.file));
+    return fail(
+        Code::Invalid,
+        fmt::format(
+            "{} is a directory: save a snapshot of the running etcd with `witan backup FILE --endpoints ADDRESS`, "
+            "and name that file",
+            options.file));
   }
   const auto file = TRY(disk.open(options.file, env::OpenMode::Read));
   if (TRY(cli::is_wrapped_backup(*file))) {
@@ -58,6 +73,11 @@ Result<std::string> import_etcd(const ImportEtcd& options, const node::DiskConte
   std::string text =
       fmt::format("read {}: {}; every record was compared\n", options.file, cli::describe_contents(*imported.store));
   for (const std::string& note : imported.notes) text += fmt::format("note: {}\n", note);
+  std::vector<std::string> warnings;
+  if (options.target) warnings = warnings_about_founders(*options.target);
+  if (options.skip_hash_check) warnings.push_back(TRY(warning_about_skipped_hash(options.file, context.disk)));
+  json.field("warnings", warnings);
+  for (const std::string& warning : warnings) text += fmt::format("warning: {}\n", warning);
   if (!options.target) return options.json ? json.close('}').take() + '\n' : text + "nothing was written\n";
 
   const config::Config& target = *options.target;

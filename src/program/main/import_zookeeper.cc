@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "program/cli/terminal.h"
 #include "program/migrate/zookeeper/directory.h"
 #include "program/migrate/zookeeper/make_store.h"
 #include "program/migrate/zookeeper/report.h"
@@ -24,7 +25,7 @@ Result<std::string> create_data_directory(const config::Config& target, const no
   TRY(config::mark_exact_reading(context.disk, target.data_dir));
   return fmt::format(
       "wrote {}: member {} of the new cluster {:x}, at zxid {:#x}; every node, list of ACLs and session was read back "
-      "and compared\n",
+      "and compared\nimport on no other machine, because each import makes a cluster of its own\n",
       target.data_dir, target.name, identity.cluster_id, revision.value);
 }
 
@@ -38,9 +39,13 @@ Result<> import_zookeeper(const ImportZookeeper& options, const node::DiskContex
     TRY(node::check_single_member(member));
     TRY(node::check_vacant(member, context.disk));
   }
-  auto imported = TRY(zookeeper::read_directory(
-      context.disk, {.data_dir = options.data_dir, .data_log_dir = options.data_log_dir, .check_digests = true}));
+  const zookeeper::Options source{.data_dir = options.data_dir, .data_log_dir = options.data_log_dir};
+  auto imported = TRY(zookeeper::read_directory(context.disk, source));
+  const Result<> complete = zookeeper::check_complete(context.disk, source, imported, "--data-log-dir");
+  if (!complete && options.target) return complete.error();
   if (!options.target) {
+    // A dry run also serves to look into a single snapshot.
+    if (!complete) cli::print_error("witan: warning: an import would fail: " + complete.error().message);
     if (options.json) {
       zookeeper::write_json(imported, write);
     } else {

@@ -1,7 +1,9 @@
 #include "program/main/restore.h"
 
 #include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include <absl/strings/str_split.h>
 #include <fmt/format.h>
@@ -85,6 +87,14 @@ Result<node::Backup> read_for_founding(const Restore& options, env::Disk& disk, 
   return backup;
 }
 
+std::vector<std::string> warnings_about_founders(const config::Config& target) {
+  if (target.initial_cluster.size() > 1) return {};
+  return {
+      fmt::format("this member alone is the new cluster, so the same command on another machine makes a SECOND "
+                  "cluster. Let other members join with empty data directories{}",
+                  target.founding ? "" : ", or begin again with all members in --initial-cluster")};
+}
+
 Result<std::string> restore(const Restore& options, const node::DiskContext& context) {
   if (options.target) {
     if (!options.target->cluster.path.empty()) {
@@ -127,10 +137,15 @@ Result<std::string> restore(const Restore& options, const node::DiskContext& con
   text += fmt::format("wrote {}: member {} of the new cluster {:x} ({}), at revision {}\n", target.data_dir,
                       target.name, identity.cluster_id, names(target), revision);
   text += plan.text();
+  const std::vector<std::string> warnings = warnings_about_founders(target);
+  report.json.field("warnings", warnings);
+  for (const std::string& warning : warnings) text += fmt::format("warning: {}\n", warning);
   if (target.founding) text += "start this server, and then the other servers with empty data directories\n";
   if (target.initial_cluster.size() > 1) {
-    text += fmt::format("restore the same {} with the same list of members on every other member before it starts\n",
-                        is_archive ? "files to the same revision or time" : "file");
+    text += fmt::format(
+        "restore the same {} with the same list of members on every other member before it starts\n"
+        "each restore must print this cluster id\n",
+        is_archive ? "files to the same revision or time" : "file");
   }
   return finish("");
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "core/node/data_directory.h"
 #include "foundation/base/result.h"
@@ -17,5 +18,9 @@ Result<std::string> restore(const Restore& options, const node::DiskContext& con
 // Reads the backup, or the data of etcd or ZooKeeper, of `witan serve --restore-from`, with its plan for old clients,
 // and logs the report.
 Result<node::Backup> read_for_founding(const Restore& options, env::Disk& disk, const Logger& log);
+
+// The warnings about the members of a cluster that `target` founds from a file. The file has no list of members, so
+// the command cannot know whether other machines found a second cluster from the same file.
+std::vector<std::string> warnings_about_founders(const config::Config& target);
 
 }  // namespace witan::server

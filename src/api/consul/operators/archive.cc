@@ -134,9 +134,10 @@ Result<> ArchiveWriter::add(const ArchiveRecord& record) {
   return {};
 }
 
-size_t ArchiveWriter::start(uint64_t index, uint64_t term, WallTime time) {
+size_t ArchiveWriter::start(uint64_t index, uint64_t term, WallTime time, uint64_t cluster) {
   wire::JsonWriter out;
   out.open('{').field("Version", 1).field("ID", fmt::format("{}-{}-{}", term, index, time.ms)).field("Index", index);
+  if (cluster != 0) out.field("WitanCluster", cluster);
   meta_ = out.field("Term", term).field("Size", kStateMagic.size() + record_bytes_).close('}').take() + '\n';
   time_ = time;
   return record_bytes_ / kArchivePiece + 1;
@@ -202,8 +203,12 @@ Result<> ArchiveReader::find_files() {
   if (std::max(meta_file_.size(), sums_file_.size()) > kMaxSmallFile) return damaged_archive("a part is too large");
   const wire::JsonDocument document(meta_file_);
   const wire::Json in = document.root();
-  meta_ = {in["ID"].text(), in["Index"].number<uint64_t>(), in["Term"].number<uint64_t>(),
-           in["Size"].number<uint64_t>(), in["Version"].number<uint64_t>()};
+  meta_ = {in["ID"].text(),
+           in["Index"].number<uint64_t>(),
+           in["Term"].number<uint64_t>(),
+           in["Size"].number<uint64_t>(),
+           in["Version"].number<uint64_t>(),
+           in["WitanCluster"].number<uint64_t>()};
   if (!document.check() || meta_.size != state_file_.size()) return damaged_archive("meta.json is wrong");
   phase_ = Phase::Sum;
   return {};

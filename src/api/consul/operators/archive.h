@@ -44,6 +44,7 @@ struct ArchiveMeta {
   uint64_t term = 0;
   uint64_t size = 0;  // of state.bin
   uint64_t version = 1;
+  uint64_t cluster = 0;  // 0 in a file of Consul, or of a release up to 0.4.0
 };
 
 class ArchiveWriter {
@@ -53,7 +54,7 @@ class ArchiveWriter {
   size_t memory() const { return records_.capacity() * sizeof(ArchiveRecord); }
 
   // Ends the records. Returns the number of calls of next() that the archive needs.
-  size_t start(uint64_t index, uint64_t term, WallTime time);
+  size_t start(uint64_t index, uint64_t term, WallTime time, uint64_t cluster = 0);
   // Does a bounded amount of work, and returns the next bytes, which may be none. Error: OutOfRange, above a limit.
   Result<std::string> next();
 

@@ -111,7 +111,8 @@ void save_view(Context& context, Respond respond) {
   auto done = [&context, reply = std::move(reply), index = view.revision().value, respond = std::move(respond)](
                   std::unique_ptr<SaveJob> job, const Result<>& selected) mutable {
     if (!selected) return respond(selected.error());
-    reply.rows = job->writer.start(index, context.member->view().term, context.loop.wall());
+    reply.rows =
+        job->writer.start(index, context.member->view().term, context.loop.wall(), context.member->cluster_id());
     reply.row = [job = std::move(job)](size_t) { return job->writer.next(); };
     respond(std::move(reply));
   };

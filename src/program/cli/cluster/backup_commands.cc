@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include <thread>
 #include "core/node/survivor.h"
 #include "foundation/base/printable.h"
 #include "foundation/os/files/part_file.h"
@@ -14,6 +13,8 @@
 #include "program/cli/cluster/backup_file.h"
 #include "program/cli/cluster/calls.h"
 #include "program/cli/cluster/contents.h"
+#include "program/cli/cluster/member_files.h"
+#include "program/cli/cluster/new_backup.h"
 #include "program/cli/recovery/backup_place.h"
 #include "program/cli/terminal.h"
 #include "program/migrate/etcd/export.h"
@@ -33,6 +34,7 @@ constexpr std::string_view kBackupHelp = R"(Examples:
       saves a snapshot of a real etcd, for `witan import etcd`
 
 The file has all writes that ended before the command began. It is checked before it replaces an existing file.
+An existing backup of another cluster is kept as FILE.kept-CLUSTER-REVISION.
 )";
 
 constexpr std::string_view kExportHelp = R"(Examples:
@@ -52,73 +54,18 @@ constexpr std::string_view kZooKeeperExportHelp = R"(Examples:
 Run the command as the user of ZooKeeper, and copy version-2 to every server of an ensemble.
 )";
 
-// The commands of the other dialects keep their data in a subfolder.
-std::string folder_of_member(const std::string& directory) {
-  return os::Disk().open(directory + "/witan/identity", env::OpenMode::Read) ? directory + "/witan" : directory;
-}
-
 bool reads_running_member(const Arguments& arguments) {
-  if (!arguments.has("--data-dir")) return !arguments.has("--backup");
-  const auto lock = os::Disk().lock(folder_of_member(arguments.text("--data-dir")));
-  return !lock && lock.error().code == Code::Exists;
+  return arguments.has("--data-dir") ? is_member_running(arguments.text("--data-dir")) : !arguments.has("--backup");
 }
 
-// A running member may change a file while the file is read.
-Result<std::unique_ptr<store::Store>> state_in_directory(const std::string& directory, Progress& progress) {
-  constexpr int kAttempts = 3;
-  constexpr Duration kUntilRecorded = milliseconds(300);  // a member records its applied index every 100 ms
-  os::Disk disk;
-  progress.show("reading the data directory");
-  Result<std::unique_ptr<store::Store>> state = Error();
-  for (int attempt = 0; attempt < kAttempts && !state; ++attempt) {
-    std::this_thread::sleep_for(kUntilRecorded);
-    state = node::read_committed_state(folder_of_member(directory), {.disk = disk});
-  }
-  return state;
-}
-
-Result<Download> copy_from_directory(const std::string& directory, env::File& file, Progress& progress) {
-  const std::unique_ptr<store::Store> store = TRY(state_in_directory(directory, progress));
-  progress.clear();
+Result<Download> copy_from_directory(const std::string& directory, env::File& file, Progress& progress,
+                                     std::vector<std::string>& warnings) {
+  const node::StateCopy copy = TRY(read_member_files(directory, progress, warnings));
   print_error(fmt::format("witan: the backup is of this member's files, whose last entry is of {}",
-                          wire::time_text(store->largest_stamp())));
-  const uint64_t bytes = TRY(write_backup(*store, file));
-  return Download{bytes, store->revision().value};
+                          wire::time_text(copy.store->largest_stamp())));
+  const uint64_t bytes = TRY(write_backup(*copy.store, file));
+  return Download{bytes, copy.store->revision().value, copy.cluster_id};
 }
-
-// A backup that gets its name only when it is complete, on this machine or in a bucket.
-class NewBackup {
- public:
-  Result<> create(const std::string& path) {
-    path_ = path;
-    if (!is_bucket_url(path)) {
-      local_ = TRY(os::PartFile::create(path));
-      return {};
-    }
-    bucket_ = TRY(disk_of(path));
-    // This request also shows a wrong key or bucket before the download.
-    const bool is_taken = TRY(is_folder(*bucket_, path));
-    if (is_taken || path.ends_with('/') || path.ends_with(".part")) {
-      return fail(Code::Invalid, path +
-                                     " is no name for a backup, because it is a folder or ends in .part: name a file, "
-                                     "such as s3://BUCKET/witan.db");
-    }
-    upload_ = TRY(bucket_->open(path + ".part", env::OpenMode::Create));
-    return {};
-  }
-  env::File& file() { return local_ ? local_->file() : *upload_; }
-  Result<> publish(Progress& progress) {
-    if (local_) return local_->publish();
-    progress.show("uploading the backup");
-    return bucket_->rename(path_ + ".part", path_);
-  }
-
- private:
-  std::string path_;
-  std::unique_ptr<os::PartFile> local_;  // null: the next two are set
-  std::unique_ptr<env::Disk> bucket_;
-  std::unique_ptr<env::File> upload_;
-};
 
 Result<std::string> save_backup(const Client& client, const Arguments& arguments, bool json) {
   const std::string path = arguments.text("FILE");
@@ -127,21 +74,27 @@ Result<std::string> save_backup(const Client& client, const Arguments& arguments
   Progress progress;
   NewBackup part;
   TRY(part.create(path));
-  const Download download = TRY(directory.empty() ? download_snapshot(client, part.file(), progress)
-                                                  : copy_from_directory(directory, part.file(), progress));
+  std::vector<std::string> warnings;
+  Download download = TRY(directory.empty() ? download_snapshot(client, part.file(), progress)
+                                            : copy_from_directory(directory, part.file(), progress, warnings));
   const bool is_etcd = TRY(is_snapshot_of_etcd(part.file()));
   if (is_etcd) {
     TRY(migrate::etcd::open_snapshot(part.file(), migrate::etcd::Checksum::Required, progress.callback()));
   } else {
+    // A proxy that adds the header user-agent receives the container for etcd's tools, which has no place for a label.
+    const bool is_wrapped = TRY(is_wrapped_backup(part.file()));
+    if (!is_wrapped) download.bytes = TRY(label_backup("the received data", part.file(), download.cluster, &progress));
     TRY(check_backup("the received data", part.file(), &progress));
   }
-  TRY(part.publish(progress));
+  const std::string kept = TRY(part.publish(progress, warnings));
+  print_warnings(warnings);
   // The file is good without the note, which an earlier feature level refuses.
   if (!is_etcd && directory.empty()) (void)note_backup(client, {.covered_ms = begun.ms});
   if (json) {
     wire::JsonWriter out;
     out.open('{').field("file", path).field("format", is_etcd ? "etcd" : "witan").field("bytes", download.bytes);
-    return out.field("revision", download.revision).close('}').take() + '\n';
+    if (!kept.empty()) out.field("kept", kept);
+    return out.field("revision", download.revision).field("warnings", warnings).close('}').take() + '\n';
   }
   return fmt::format(
       "saved {}: {} bytes, with all changes up to revision {}; `witan serve --restore-from` or `witan {}` reads it\n",
@@ -156,29 +109,38 @@ Result<BackupContents> data_to_export(const Client& client, const Arguments& arg
     return read_backup(arguments.text("--backup"), *file, &progress);
   }
   const auto scratch = TRY(os::PartFile::create_scratch(output));
-  TRY(download_snapshot(client, *scratch, progress));
-  if (TRY(is_snapshot_of_etcd(*scratch))) return fail(Code::Refused, "the server is etcd: use `witan backup`");
-  return read_backup("the received data", *scratch, &progress);
+  const Download download = TRY(download_snapshot(client, *scratch, progress));
+  if (TRY(is_snapshot_of_etcd(*scratch))) return fail(Code::Refused, "the server is etcd: use `witan backup FILE`");
+  BackupContents contents = TRY(read_backup("the received data", *scratch, &progress));
+  contents.cluster = download.cluster;
+  return contents;
 }
 
 Result<std::string> export_to_etcd(const Client& client, const Arguments& arguments, bool json) {
   Progress progress;
   const std::string path = arguments.text("FILE");
-  const auto part = TRY(os::PartFile::create(path));
-  const std::unique_ptr<store::Store> store = TRY(data_to_export(client, arguments, path, progress)).store;
+  TRY(require_local_path(path));
+  NewBackup part;
+  TRY(part.create(path));
+  const BackupContents contents = TRY(data_to_export(client, arguments, path, progress));
+  const std::unique_ptr<store::Store>& store = contents.store;
   // The file has a record for each revision of its history, so the history must begin after the last skipped revision.
   const store::Revision raised = store->restore().skipped.spans.front().before;
   const bool has_gap = raised > store::Revision(0) && raised > store->compacted();
   if (has_gap && store->apply(store->applied_index() + 1, {.body = store::Compact{raised}}, false).reply.failure) {
     return fail(Code::Refused, "the data has the alarm CORRUPT: restore a backup first");
   }
-  std::vector<std::string> losses = TRY(migrate::etcd::export_snapshot(*store, part->file(), progress.callback()));
+  std::vector<std::string> losses =
+      TRY(migrate::etcd::export_snapshot(*store, part.file(), progress.callback(), contents.cluster));
   if (has_gap) losses.push_back(fmt::format("the history before the restore at revision {} is left out", raised));
-  TRY(part->publish());
+  std::vector<std::string> warnings;
+  const std::string kept = TRY(part.publish(progress, warnings));
+  print_warnings(warnings);
   if (json) {
     wire::JsonWriter out;
     write_contents(out.open('{').field("file", path), *store);
-    return out.field("notes", losses).close('}').take() + '\n';
+    if (!kept.empty()) out.field("kept", kept);
+    return out.field("notes", losses).field("warnings", warnings).close('}').take() + '\n';
   }
   std::string text =
       fmt::format("wrote {}: {}; the file was read back and compared\n", printable(path), describe_contents(*store));
@@ -194,11 +156,15 @@ Result<std::string> export_to_zookeeper(const Client& client, const Arguments& a
   Progress progress;
   os::Disk disk;
   const std::string directory = arguments.text("DIRECTORY");
+  TRY(require_local_path(directory));
   TRY(zookeeper::check_export_target(disk, directory));
   TRY(disk.make_directory(directory));
+  std::vector<std::string> warnings;
+  if (reads_running_member(arguments))
+    warnings.emplace_back("the member is still running, so the export lacks its later writes");
   std::unique_ptr<store::Store> store;
   if (arguments.has("--data-dir")) {
-    store = TRY(state_in_directory(arguments.text("--data-dir"), progress));
+    store = TRY(read_member_files(arguments.text("--data-dir"), progress, warnings)).store;
   } else {
     store = TRY(data_to_export(client, arguments, directory + "/backup", progress)).store;
   }
@@ -207,13 +173,12 @@ Result<std::string> export_to_zookeeper(const Client& client, const Arguments& a
   store.reset();
   TRY(write_directory(disk, directory, tree, progress.callback()));
   progress.clear();
-  if (reads_running_member(arguments))
-    print_error("witan: warning: the member is still running, so the export lacks its later writes");
+  print_warnings(warnings);
   if (json) {
     wire::JsonWriter out;
     out.open('{').field("directory", directory).field("revision", revision).field("zxid", tree.last_zxid);
     out.field("znodes", tree.znodes.size()).field("sessions", tree.sessions.size());
-    return out.field("notes", tree.report.notes).close('}').take() + '\n';
+    return out.field("notes", tree.report.notes).field("warnings", warnings).close('}').take() + '\n';
   }
   std::string text =
       fmt::format("wrote {}/version-2: {} znodes and {} sessions of zxid {:#x}; all were read back and compared\n",

@@ -9,9 +9,13 @@
 
 #include "api/etcd/snapshot_padding.h"
 #include "core/store/snapshot.h"
+#include "core/store/snapshot_layout.h"
+#include "foundation/base/coding.h"
+#include "foundation/base/crc32c.h"
 #include "foundation/base/digest.h"
 #include "foundation/base/function.h"
 #include "program/migrate/etcd/bolt_reader.h"
+#include "program/migrate/etcd/origin.h"
 #include "program/migrate/etcd/snapshot_file.h"
 #include "program/migrate/etcd/wrapped_state.h"
 
@@ -78,6 +82,49 @@ Result<std::string> scan_backup(const std::string& name, env::File& file, Progre
   return checksum;
 }
 
+// Writes a backup from the pieces of its state.
+class BackupWriter {
+ public:
+  explicit BackupWriter(env::File& file) : file_(file) {}
+
+  Result<> append(std::string_view bytes) {
+    sha_.update(bytes);
+    return write(bytes);
+  }
+  // Returns the size of the file.
+  Result<uint64_t> finish() {
+    std::string padding;
+    api::etcd::append_snapshot_padding(padding, size_);
+    TRY(append(padding));
+    const auto digest = sha_.finish();
+    TRY(write(std::string(digest.begin(), digest.end())));
+    return size_;
+  }
+
+ private:
+  Result<> write(std::string_view bytes) {
+    size_ += bytes.size();
+    return file_.write_at(size_ - bytes.size(), {&bytes, 1});
+  }
+
+  env::File& file_;
+  Sha256 sha_;
+  uint64_t size_ = 0;
+};
+
+// Adds a field to the position, which is the first record in `head`.
+Result<std::string> head_with_label(const std::string& name, std::string_view head, uint64_t cluster) {
+  ByteReader in(head);
+  std::string out(in.bytes(store::kSnapshotPrologue + sizeof(store::RecordType)));
+  std::string position(in.sized_bytes());
+  if (!in.ok()) return damaged(name, "its first record is incomplete");
+  FieldWriter(position).uint(migrate::etcd::kOriginField, cluster);
+  put_varint(out, position.size());
+  out += position;
+  out += in.rest();
+  return out;
+}
+
 }  // namespace
 
 // The first piece of the state follows the head of the database, so a truncated file is recognized, too.
@@ -93,12 +140,14 @@ Result<bool> is_snapshot_of_etcd(env::File& file) {
 
 // The decoder keeps its first error for finish(). That error is misleading if the checksum does not match.
 Result<BackupContents> read_backup(const std::string& name, env::File& file, Progress* progress) {
+  const bool is_wrapped = TRY(is_wrapped_backup(file));
+  const uint64_t cluster = is_wrapped ? 0 : TRY(migrate::etcd::origin_of_backup(file)).cluster;
   store::SnapshotDecoder decoder;
   const auto feed = [&](std::string_view piece) { (void)decoder.feed(piece); };
   std::string checksum = TRY(scan_backup(name, file, progress, feed));
   auto store = decoder.finish();
   if (!store) return fail(store.error().code, fmt::format("{}: {}", name, store.error().message));
-  return BackupContents{.store = std::move(*store), .checksum = std::move(checksum)};
+  return BackupContents{.store = std::move(*store), .checksum = std::move(checksum), .cluster = cluster};
 }
 
 Result<> check_backup(const std::string& name, env::File& file, Progress* progress) {
@@ -108,19 +157,38 @@ Result<> check_backup(const std::string& name, env::File& file, Progress* progre
 
 Result<uint64_t> write_backup(store::Store& store, env::File& file) {
   store::SnapshotEncoder encoder(store);
-  Sha256 sha;
-  uint64_t size = 0;
+  BackupWriter writer(file);
   for (bool more = true; more;) {
     std::string piece;
     more = encoder.next(kPieceBytes, piece);
-    if (!more) api::etcd::append_snapshot_padding(piece, size + piece.size());
-    sha.update(piece);
-    if (!more) std::ranges::copy(sha.finish(), std::back_inserter(piece));
-    const std::string_view pieces[] = {piece};
-    TRY(file.write_at(size, pieces));
-    size += piece.size();
+    TRY(writer.append(piece));
   }
-  return size;
+  return writer.finish();
+}
+
+// The label moves the state by a few bytes within the file, so each piece is read before its predecessor is written.
+Result<uint64_t> label_backup(const std::string& name, env::File& file, uint64_t cluster, Progress* progress) {
+  constexpr size_t kCrcBytes = 4;
+  TRY(check_backup(name, file, progress));
+  const uint64_t length = TRY(state_bytes(name, file));
+  const uint64_t end = length - std::min<uint64_t>(length, kCrcBytes);
+  const std::string received_crc = TRY(env::read_up_to(file, end, kCrcBytes));
+  BackupWriter writer(file);
+  uint32_t old_crc = 0;
+  uint32_t new_crc = 0;
+  std::string pending;
+  for (uint64_t offset = 0; offset < end; offset += kPieceBytes) {
+    std::string piece = TRY(env::read_up_to(file, offset, std::min<uint64_t>(kPieceBytes, end - offset)));
+    old_crc = crc32c(piece, old_crc);
+    if (offset == 0) piece = TRY(head_with_label(name, piece, cluster));
+    new_crc = crc32c(piece, new_crc);
+    TRY(writer.append(pending));
+    pending = std::move(piece);
+  }
+  if (ByteReader(received_crc).fixed32() != old_crc) return damaged(name, "the checksum of its state does not match");
+  put_fixed32(pending, new_crc);
+  TRY(writer.append(pending));
+  return writer.finish();
 }
 
 Result<> BackupStream::feed(std::string_view bytes) {

@@ -1,6 +1,7 @@
 // Reads a backup: the stream of Maintenance.Snapshot in a file (docs/internals/formats/snapshot.md).
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
 
@@ -14,6 +15,7 @@ namespace witan::cli {
 struct BackupContents {
   std::unique_ptr<store::Store> store;
   std::string checksum;
+  uint64_t cluster = 0;  // 0: the file has no label
 };
 
 // `name` stands for the file in errors, which say what to do. `progress` may be null.
@@ -28,6 +30,10 @@ Result<bool> is_wrapped_backup(env::File& file);
 
 // Writes the file that a member would send to `witan backup`, and returns its size.
 Result<uint64_t> write_backup(store::Store& store, env::File& file);
+
+// Verifies a backup that a member has sent, and inserts the id of its cluster, which the state lacks. Returns the new
+// size. After an error, the file is useless.
+Result<uint64_t> label_backup(const std::string& name, env::File& file, uint64_t cluster, Progress* progress);
 
 // Builds the state from the stream that `witan backup` would save, without a file. Errors: those of the decoder, whose
 // own checksum and digest take the place of the file's checksum.

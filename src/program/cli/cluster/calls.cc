@@ -65,6 +65,7 @@ Result<Download> download_snapshot(const Client& client, TakeSnapshot take) {
     api.range(no_key, engine.timeout(), [&](const Result<client::RangeResponse>& read) {
       if (!read) return receiver.finish(read.error());
       receiver.download.revision = read->header.revision;
+      receiver.download.cluster = read->header.cluster_id;
       receiver.start(api.channel());
     });
   });

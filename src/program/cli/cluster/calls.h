@@ -30,6 +30,7 @@ Result<Response> parse_response(std::string_view bytes) {
 struct Download {
   uint64_t bytes = 0;
   int64_t revision = 0;  // the file has at least this revision, and so all writes that ended before the call
+  uint64_t cluster = 0;
 };
 
 // Writes the stream of Maintenance.Snapshot to the empty `file`. Further error: Io.

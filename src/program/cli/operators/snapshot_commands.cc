@@ -7,9 +7,9 @@
 #include <fmt/format.h>
 
 #include "api/consul/operators/archive.h"
-#include "foundation/os/files/part_file.h"
 #include "foundation/os/input_file.h"
 #include "foundation/wire/json.h"
+#include "program/cli/cluster/new_backup.h"
 #include "program/cli/operators/actions.h"
 
 namespace witan::cli {
@@ -37,11 +37,16 @@ Result<> verify_archive(ArchiveReader& reader) {
   return {};
 }
 
-// Entries may be secrets, so the archive is a PartFile.
 Result<> write_archive(const std::string& path, std::string_view bytes) {
-  const auto part = TRY(os::PartFile::create(path));
-  TRY(part->file().write_at(0, {&bytes, 1}));
-  return part->publish();
+  TRY(require_local_path(path));
+  NewBackup part;
+  TRY(part.create(path));
+  TRY(part.file().write_at(0, {&bytes, 1}));
+  Progress progress;
+  std::vector<std::string> warnings;
+  TRY(part.publish(progress, warnings));
+  print_warnings(warnings);
+  return {};
 }
 
 struct RecordStats {

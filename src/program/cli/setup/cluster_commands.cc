@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "foundation/base/shell_word.h"
 #include "foundation/base/text.h"
 #include "foundation/os/cluster_key.h"
 #include "foundation/os/files/new_file.h"
@@ -157,7 +158,7 @@ Result<SetupReport> init_cluster(const os::Contexts& contexts, const Arguments& 
   }
   report->text =
       fmt::format("{}{}next: copy the file to each of the {} founders, and run `witan serve --cluster {}` there\n",
-                  written, report->text, file.founders, path);
+                  written, report->text, file.founders, shell_word(path));
   return report;
 }
 
@@ -181,7 +182,7 @@ Result<> rotate_secrets(ClusterFile& file, const std::string& step) {
   return {};
 }
 
-// All that must happen after `step`, in order.
+// All that must happen after `step`, in order. `path` is quoted for a shell.
 Notes tasks_after(std::string_view step, const std::string& path) {
   Notes tasks = {"copy the file to each member, and restart one after the other"};
   if (step == "switch") {
@@ -218,10 +219,10 @@ Result<SetupReport> rotate_cluster(const os::Contexts& contexts, const Arguments
   const bool has_context = std::ranges::count(contexts.names(), file.name) > 0;
   const Result<Notes> notes = has_context ? write_operator_context(contexts, file.name, file) : Notes();
   const bool context_changed = has_context && notes.has_value();
-  Notes tasks = tasks_after(step, path);
+  Notes tasks = tasks_after(step, shell_word(path));
   if (!notes) {
     tasks.insert(tasks.begin(), fmt::format("run `witan cluster context {}`, because your context is unchanged: {}",
-                                            path, notes.error().message));
+                                            shell_word(path), notes.error().message));
   }
   std::string text = fmt::format("changed {}\n", path);
   if (context_changed) text += fmt::format("changed the context {}\n{}", file.name, lines_of_notes(*notes));

@@ -12,6 +12,7 @@
 #include "program/migrate/etcd/bolt_writer.h"
 #include "program/migrate/etcd/compare.h"
 #include "program/migrate/etcd/key_records.h"
+#include "program/migrate/etcd/origin.h"
 
 namespace witan::migrate::etcd {
 namespace {
@@ -146,8 +147,8 @@ std::vector<std::string> losses_of(const store::Store& store) {
 
 }  // namespace
 
-Result<std::vector<std::string>> export_snapshot(const store::Store& store, env::File& file,
-                                                 const OnProgress& progress) {
+Result<std::vector<std::string>> export_snapshot(const store::Store& store, env::File& file, const OnProgress& progress,
+                                                 uint64_t cluster) {
   const auth::Tables& tables = *store.access();
   const auth::User* const root = tables.user(auth::kRoot);
   if (tables.settings.enabled && (root == nullptr || std::ranges::count(root->roles, auth::kRoot) == 0)) {
@@ -160,6 +161,8 @@ Result<std::vector<std::string>> export_snapshot(const store::Store& store, env:
   TRY(write_meta_bucket(writer, store.compacted()));
   TRY(write_access(writer, tables));
   for (const std::string_view empty : {"alarm", "cluster", "members", "members_removed"}) TRY(writer.end_bucket(empty));
+  TRY(writer.put(big_endian(cluster), "cluster"));
+  TRY(writer.end_bucket(kOriginBucket));
   const uint64_t size = TRY(writer.finish());
   TRY(append_checksum(file, size, progress));
   const SnapshotFile written = TRY(open_snapshot(file, Checksum::Required, progress));

@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "foundation/base/shell_word.h"
 #include "program/migrate/zookeeper/files.h"
 #include "program/migrate/zookeeper/log.h"
 #include "program/migrate/zookeeper/snapshot.h"
@@ -336,6 +337,29 @@ Result<Imported> DirectoryReader::run() {
 
 Result<Imported> read_directory(env::Disk& disk, const Options& options) {
   return DirectoryReader(disk, options).run();
+}
+
+Result<> check_complete(env::Disk& disk, const Options& options, const Imported& imported, std::string_view log_flag) {
+  const Listing data = TRY(list_files(disk, options.data_dir));
+  const bool has_log_dir = !options.data_log_dir.empty();
+  const Listing logs = TRY(list_files(disk, has_log_dir ? options.data_log_dir : options.data_dir));
+  // ZooKeeper creates version-2 in its dataLogDir at the start, even if no client ever writes.
+  const bool is_log_place = has_log_dir && (logs.directory.ends_with("version-2") || !logs.snapshots.empty());
+  if (logs.logs.empty() && !is_log_place) {
+    return fail(Code::Invalid,
+                fmt::format("{0} has no transaction log, so the writes after the snapshot would be lost: name "
+                            "dataLogDir of zoo.cfg in {1}. Only if no log exists, use {1} {2}",
+                            logs.directory, log_flag, shell_word(options.data_dir)));
+  }
+  for (const DataFile& snapshot : data.snapshots) {
+    const bool begins_epoch = (snapshot.zxid & 0xffffffff) == 0;  // no transaction has such a zxid
+    if (snapshot.zxid <= imported.last_zxid || begins_epoch) continue;
+    return fail(Code::Invalid,
+                fmt::format("{} is damaged, and the other files end earlier, at zxid 0x{:x}: use the directory of "
+                            "another server, or move that file away to accept the loss",
+                            snapshot.path, imported.last_zxid));
+  }
+  return {};
 }
 
 }  // namespace witan::migrate::zookeeper

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "foundation/base/result.h"
 #include "foundation/env/disk.h"
@@ -23,5 +24,9 @@ struct Options {
 // inconsistent; there is no partial result. The message names file and byte, and says what to do. The tree must match
 // every digest that ZooKeeper wrote.
 Result<Imported> read_directory(env::Disk& disk, const Options& options);
+
+// Refuses a result of read_directory() that may lack acknowledged writes, although ZooKeeper would start from these
+// files. `log_flag` is the flag that sets `data_log_dir`. Errors: Invalid, with the way to accept the files; Io.
+Result<> check_complete(env::Disk& disk, const Options& options, const Imported& imported, std::string_view log_flag);
 
 }  // namespace witan::migrate::zookeeper

@@ -49,12 +49,23 @@ Stat stored_stat(const store::ZnodeStat& stat) {
           .pzxid = stat.children_changed.value};
 }
 
+// Servers of ZooKeeper compare only zxids, so a server that has kept a rehearsal must be behind the final export. The
+// applied index separates any two states. The stamp in microseconds adds an epoch every 72 minutes, which also passes
+// the writes and elections of an earlier rehearsal. The result depends only on the state, so that each server may
+// convert the same backup.
+int64_t zxid_of_export(const store::Store& store) {
+  constexpr int64_t kEpoch = int64_t{1} << 32;
+  constexpr int64_t kLatestMs = (int64_t{1} << 52) / 1000;  // revisions stay exact in JSON after a further import
+  const int64_t by_stamp = std::clamp<int64_t>(store.largest_stamp().ms, 0, kLatestMs) * 1000;
+  return std::max(store.revision().value + kEpoch, by_stamp) + static_cast<int64_t>(store.applied_index());
+}
+
 class StoreWalk {
  public:
   explicit StoreWalk(const store::Store& store) : store_(store), past_(store) {}
 
   Imported run(const OnProgress& progress) {
-    tree_.last_zxid = ((store_.revision().value >> 32) + 1) << 32;
+    tree_.last_zxid = zxid_of_export(store_);
     add_sessions();
     std::vector<std::string> waiting = {"/"};
     while (!waiting.empty()) {

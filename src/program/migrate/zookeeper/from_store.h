@@ -15,8 +15,8 @@ using OnProgress = std::function<void(std::string_view stage, uint64_t done, uin
 // Returns the znodes that clients see, and their sessions. `report.notes` has a sentence for each kind of data that is
 // left out, and for each setting that ZooKeeper needs.
 //
-// `last_zxid` begins the next epoch. ZooKeeper refuses a client that has seen a later zxid than its own, and clients
-// may have seen writes after the backup.
+// `last_zxid` is in a later epoch. ZooKeeper refuses a client that has seen a later zxid than its own, and clients
+// may have seen writes after the backup. A later state of the cluster gets a higher zxid.
 Imported tree_of_store(const store::Store& store, const OnProgress& progress);
 
 }  // namespace witan::migrate::zookeeper

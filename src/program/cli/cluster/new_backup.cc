@@ -1,0 +1,165 @@
+#include "program/cli/cluster/new_backup.h"
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "api/consul/operators/archive.h"
+#include "core/store/snapshot_layout.h"
+#include "foundation/os/disk.h"
+#include "program/buckets/answers.h"
+#include "program/cli/cluster/backup_file.h"
+#include "program/cli/recovery/backup_place.h"
+#include "program/cli/terminal.h"
+#include "program/migrate/etcd/origin.h"
+
+namespace witan::cli {
+namespace {
+
+enum class SavedFormat : uint8_t { NoBackup, Witan, WrappedWitan, Etcd, Consul };
+
+Result<SavedFormat> saved_format_of(env::File& file) {
+  constexpr std::string_view kGzipMagic = "\x1f\x8b";
+  const std::string head = TRY(env::read_up_to(file, 0, store::kSnapshotMagic.size()));
+  if (head == store::kSnapshotMagic) return SavedFormat::Witan;
+  if (head.starts_with(kGzipMagic)) return SavedFormat::Consul;
+  if (TRY(is_wrapped_backup(file))) return SavedFormat::WrappedWitan;
+  return TRY(is_snapshot_of_etcd(file)) ? SavedFormat::Etcd : SavedFormat::NoBackup;
+}
+
+Result<migrate::etcd::Origin> origin_of_consul_snapshot(env::File& file) {
+  using api::consul::ArchiveReader;
+  const uint64_t size = TRY(file.size());
+  if (size > api::consul::kMaxStateBytes) return migrate::etcd::Origin{};
+  ArchiveReader reader(TRY(env::read_up_to(file, 0, size)), ArchiveReader::Depth::Checksums);
+  Result<bool> is_complete = false;
+  while (is_complete && !*is_complete) is_complete = reader.step();
+  if (!is_complete) return migrate::etcd::Origin{};
+  return migrate::etcd::Origin{.cluster = reader.meta().cluster, .revision = static_cast<int64_t>(reader.meta().index)};
+}
+
+Result<migrate::etcd::Origin> origin_in(env::File& file, SavedFormat format) {
+  if (format == SavedFormat::Witan) return migrate::etcd::origin_of_backup(file);
+  if (format == SavedFormat::Consul) return origin_of_consul_snapshot(file);
+  migrate::etcd::Origin origin = TRY(migrate::etcd::origin_of_snapshot(file));
+  if (format == SavedFormat::WrappedWitan) origin.cluster = 0;  // its list of members is a placeholder
+  return origin;
+}
+
+// Returns the end of a sentence about the former file, or an empty text if `successor` may replace that file.
+Result<std::string> reason_to_keep(SavedFormat format, const migrate::etcd::Origin& former, env::File& successor) {
+  if (format != TRY(saved_format_of(successor))) return "was a backup in another format";
+  if (former.revision == 0) return "was a damaged backup";
+  const migrate::etcd::Origin present = TRY(origin_in(successor, format));
+  if (former.cluster != present.cluster) {
+    if (former.cluster != 0 && present.cluster != 0) return "was the backup of another cluster";
+    return "may be the backup of another cluster, because one of the two files does not name its cluster";
+  }
+  // A cluster with an --initial-cluster gets the same id again after the loss of all disks.
+  if (former.revision > present.revision)
+    return fmt::format("had revision {}, and the new file has only revision {}", former.revision, present.revision);
+  if (format != SavedFormat::Witan) return "";
+  return TRY(migrate::etcd::repeats_revision(successor, former)) ? "had writes that the cluster has lost" : "";
+}
+
+}  // namespace
+
+Result<> NewBackup::create(const std::string& path) {
+  path_ = path;
+  if (!is_bucket_url(path)) {
+    disk_ = std::make_unique<os::Disk>();
+    local_ = TRY(os::PartFile::create(path));
+    return {};
+  }
+  disk_ = TRY(disk_of(path));
+  // This request also shows a wrong key or bucket before the download.
+  const bool is_taken = TRY(is_folder(*disk_, path));
+  if (is_taken || path.ends_with('/') || path.ends_with(".part")) {
+    return fail(Code::Invalid, path +
+                                   " is no name for a backup, because it is a folder or ends in .part: name a file, "
+                                   "such as s3://BUCKET/witan.db");
+  }
+  upload_ = TRY(disk_->open(path + ".part", env::OpenMode::Create));
+  return {};
+}
+
+Result<std::string> NewBackup::publish(Progress& progress, std::vector<std::string>& warnings) {
+  TRY(file().sync());  // so that a full disk fails before the former file is renamed
+  std::string kept = TRY(keep_former(warnings));
+  if (!local_) progress.show("uploading the backup");
+  const Result<> published = local_ ? local_->publish() : disk_->rename(path_ + ".part", path_);
+  progress.clear();
+  if (published) return kept;
+  return fail(published.error().code, published.error().message + (kept.empty() ? "" : "; the former file is " + kept));
+}
+
+Result<std::string> NewBackup::keep_former(std::vector<std::string>& warnings) {
+  auto opened = disk_->open(path_, env::OpenMode::Read);
+  if (!opened && opened.error().code == Code::NotFound) return "";
+  if (!opened && !local_) {
+    if (!buckets::is_denial(opened.error())) return opened.error();
+    // Releases needed no right to read, so their jobs must keep working.
+    warnings.push_back(
+        fmt::format("{} was written without a look at the former object, which may have been the backup of another "
+                    "cluster: grant s3:GetObject",
+                    path_));
+    return "";
+  }
+  migrate::etcd::Origin origin;
+  std::string reason = "could not be read";
+  if (opened) {
+    std::unique_ptr<env::File> former = std::move(*opened);
+    const SavedFormat format = TRY(saved_format_of(*former));
+    if (format == SavedFormat::NoBackup) return "";
+    // The pages of a database have no order, so a walk over an object would load the same ranges many times.
+    if (!local_ && format != SavedFormat::Witan) former = TRY(download(*former));
+    origin = TRY(origin_in(*former, format));
+    reason = TRY(reason_to_keep(format, origin, file()));
+    if (reason.empty()) return "";
+    if (!local_ && format == SavedFormat::Witan) TRY(download(*former));
+  }
+  std::string kept = TRY(unused_name(fmt::format("{}.kept-{:x}-{}", path_, origin.cluster, origin.revision)));
+  TRY(disk_->rename(local_ ? path_ : former_part(), kept));
+  warnings.push_back(fmt::format("{} {}. It is kept as {}: check that the cluster has your data before you delete it",
+                                 path_, reason, kept));
+  return kept;
+}
+
+Result<std::string> NewBackup::unused_name(const std::string& wanted) {
+  for (int number = 1;; ++number) {
+    std::string name = number == 1 ? wanted : fmt::format("{}.{}", wanted, number);
+    const auto existing = disk_->open(name, env::OpenMode::Read);
+    if (existing) continue;
+    if (existing.error().code != Code::NotFound) return existing.error();
+    return name;
+  }
+}
+
+Result<std::unique_ptr<env::File>> NewBackup::download(env::File& object) {
+  constexpr size_t kBytesAtOnce = size_t{1} << 20;
+  std::unique_ptr<env::File> copy = TRY(disk_->open(former_part(), env::OpenMode::Create));
+  const uint64_t size = TRY(object.size());
+  for (uint64_t offset = 0; offset < size; offset += kBytesAtOnce) {
+    const std::string bytes = TRY(env::read_up_to(object, offset, kBytesAtOnce));
+    const std::string_view pieces[] = {bytes};
+    TRY(copy->write_at(offset, pieces));
+  }
+  return copy;
+}
+
+Result<> require_local_path(const std::string& path) {
+  if (!is_bucket_url(path)) return {};
+  return fail(Code::Invalid, path + ": this command writes to no bucket: name a path on this machine");
+}
+
+void print_warnings(const std::vector<std::string>& warnings) {
+  for (const std::string& warning : warnings) print_error("witan: warning: " + warning);
+}
+
+}  // namespace witan::cli
