@@ -53,7 +53,7 @@ witan_install_library(client client)
 witan_install_program(deb_server vendor-completions EXCLUDE_FROM_ALL)
 witan_install_library(deb_library deb_headers EXCLUDE_FROM_ALL)
 set(part COMPONENT deb_server EXCLUDE_FROM_ALL)
-install(FILES witan.toml agent.toml DESTINATION /etc/witan ${part})
+install(FILES witan.toml agent.toml DESTINATION "${share}/witan" ${part}) # debian/postinst copies them to /etc/witan
 install(FILES example.hcl DESTINATION /etc/witan/agent.d ${part})
 install(FILES witan.service witan-agent.service witan-archive.service DESTINATION lib/systemd/system ${part})
 install(FILES ../README.md ../CHANGELOG.md ../ARCHITECTURE.md ../STYLE.md DESTINATION "${CMAKE_INSTALL_DOCDIR}" ${part})

@@ -5,6 +5,7 @@ import shutil
 
 import pytest
 
+import harness
 import library_package
 import private_machine
 from private_machine import UNIT
@@ -49,6 +50,30 @@ def test_data_outlives_upgrade_removal_and_purge(shell):
 
     shell("dpkg --purge witan; test ! -e /etc/witan; dpkg -i /mnt/witan_2_*.deb")
     assert shell("systemctl start witan; witan get /key") == "kept"
+
+
+# Up to 0.4.0, all three files were conffiles. Each release had other comments in its settings.
+EARLIER_PACKAGE = r"""
+mkdir -p /tmp/old/DEBIAN /tmp/old/etc; cd /tmp/old; cp -r /etc/witan etc
+sed -i '1i # an earlier comment' etc/witan/*.toml
+find /etc/witan -type f > DEBIAN/conffiles
+printf 'Package: witan\nVersion: 0.4\nArchitecture: all\nMaintainer: none\nDescription: settings\n' > DEBIAN/control
+dpkg-deb --build . /tmp/old.deb; dpkg --purge witan; dpkg -i /tmp/old.deb
+"""
+
+
+def test_upgrade_and_rollback_keep_edited_settings_without_a_question(shell):
+    conffiles = shell("dpkg-query --showformat='${Conffiles}' --show witan").split()
+    # dpkg would ask about an edited copy if this file changed.
+    assert conffiles == ["/etc/witan/agent.d/example.hcl", "dd43b05125e94b3fb40ed12bb529dcd2"]
+    shell(EARLIER_PACKAGE)
+    page = (harness.REPOSITORY / "docs/operate/upgrade.md").read_text()
+    pin = re.search(r"^\$ (.*max-feature-level = .*)", page, re.MULTILINE)[1]
+    settings = shell(f"{pin}; {pin}; echo '# edited' >> /etc/witan/agent.toml; cat /etc/witan/*.toml")
+    assert settings.count("max-feature-level") == 1
+    for package in ("/mnt/witan_2_*.deb", "/tmp/old.deb"):
+        shell(f"dpkg --refuse-confold --refuse-confdef -i {package}")
+        assert shell("cat /etc/witan/*.toml") == settings
 
 
 def test_commented_settings_and_commands_work(shell):
