@@ -1,6 +1,7 @@
 """Names and addresses of members without a cluster file, and the messages about them."""
 
 import signal
+import types
 
 import pytest
 
@@ -55,6 +56,21 @@ def test_commands_pass_a_dead_and_a_frozen_address_of_a_name(machine_network):
     members[0].process.send_signal(signal.SIGSTOP)
     assert operator.run(f"witan get kept --endpoints {SEED}:2379 --timeout 30s").endswith("yes")
     assert "n1 does not answer" in operator.run(f"witan status --endpoints {SEED}:2379", 3)
+
+
+def test_status_finds_two_clusters_behind_one_name(machine_network):
+    first, second = servers = machine_network.add("n1", "n2")
+    first.site.run("ip address add 10.9.0.50/24 dev eth0")  # a member with two addresses is one cluster
+    machine_network.publish([*servers, types.SimpleNamespace(address="10.9.0.50")])
+    status = f"witan status --endpoints {SEED}:2379"
+    for server, token, code, text in ((first, "a", 0, "healthy"), (second, "a", 3, "servers with the same ids"),
+                                      (second, "b", 3, "two clusters share one name or list of seeds: cluster")):
+        if server.process:
+            server.wipe()
+        server.start(f"witan serve --etcd-listen 0.0.0.0:2379 --etcd-advertise {server.address}:2379 "
+                     f"--initial-cluster-token {token}")
+        server.logs(READY)
+        assert text in machine_network.operator.run(status, code)
 
 
 def test_log_names_a_silent_machine_and_an_ignored_list(machine_network):

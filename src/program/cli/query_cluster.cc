@@ -8,6 +8,8 @@
 #include <fmt/format.h>
 
 #include "foundation/env/shared_name.h"
+#include "foundation/env/tls_rejection.h"
+#include "foundation/os/name_service.h"
 #include "foundation/proto/etcd/rpc.pb.h"
 #include "program/cli/status.h"
 #include "services/status/links.h"
@@ -205,6 +207,61 @@ ClusterStatus status_of_endpoints(std::vector<Answer> answers) {
   return out;
 }
 
+// Returns the machines behind the names among `endpoints`, except for those at which a member has just failed.
+std::vector<env::Address> further_machines(const std::vector<env::Address>& endpoints, const ClusterStatus& cluster) {
+  std::vector<env::Address> machines;
+  for (const env::Address& name : endpoints) {
+    if (!env::may_name_several(name)) continue;
+    const std::vector<std::string> ips = os::addresses_of_host(name.host);
+    for (const std::string& ip : ips) {
+      const auto known = std::ranges::find(cluster.members, env::Address{ip, name.port}.text(), &MemberStatus::address);
+      const bool has_failed = known != cluster.members.end() && !known->serves() && !known->other_cluster;
+      if (ips.size() > 1 && !has_failed) machines.push_back({.host = name.host, .port = name.port, .preferred = ip});
+    }
+  }
+  return machines;
+}
+
+// Returns the first address for clients that a serving member lists for itself; empty for any other answer.
+std::string own_client_url(const Answer& answer) {
+  const auto own = std::ranges::find(answer.members, answer.status.id.value, &etcdserverpb::Member::id);
+  return answer.status.serves() && own != answer.members.end() && !own->clienturls().empty() ? own->clienturls(0) : "";
+}
+
+// Two clusters have the same ids if one is a clone, or if both were founded with the same settings. A member with two
+// addresses also answers twice, but lists the same address in both answers.
+void find_clusters_with_same_id(const std::vector<Answer>& answers, ClusterStatus& cluster) {
+  for (const Answer& one : answers) {
+    const auto is_twin = [&one](const Answer& other) {
+      const bool has_same_ids = other.cluster_id == one.cluster_id && other.status.id == one.status.id;
+      return has_same_ids && !own_client_url(other).empty() && own_client_url(other) != own_client_url(one);
+    };
+    if (own_client_url(one).empty() || std::ranges::none_of(answers, is_twin)) continue;
+    cluster.others_at_name[fmt::format("{:x}", one.cluster_id)].insert(one.status.address);
+  }
+}
+
+// The list of the members leads only to one cluster, but clients reach every machine of a name. A silent machine is no
+// problem, because DNS may be stale.
+void find_other_clusters(const ClusterQuery& query, ClusterStatus& cluster) {
+  const std::vector<env::Address> machines = further_machines(query.endpoints, cluster);
+  const std::vector<ServerReply> replies = query.sender.send(machines, status_requests(query), kRoundTimeout);
+  std::vector<Answer> answers;
+  answers.reserve(replies.size());
+  for (size_t i = 0; i < replies.size(); ++i) {
+    const env::Address wanted{machines[i].preferred, machines[i].port};
+    // If the wanted machine is down, the connection goes to another one.
+    Answer answer = decode_reply(env::parse_address(replies[i].remote).value_or(wanted), replies[i]);
+    MemberStatus& server = answer.status;
+    server.fails_tls = env::is_tls_rejection(server.error);
+    if (server.refuses_caller || server.fails_tls) cluster.refusing_at_name.push_back(server);
+    if (server.answers() && answer.cluster_id != cluster.id)
+      cluster.others_at_name[fmt::format("{:x}", answer.cluster_id)].insert(server.address);
+    answers.push_back(std::move(answer));
+  }
+  find_clusters_with_same_id(answers, cluster);
+}
+
 }  // namespace
 
 Result<env::Address> parse_client_url(std::string_view url) {
@@ -240,7 +297,10 @@ Result<std::string> token_for_status(const std::vector<env::Address>& endpoints,
 ClusterStatus query_cluster(const std::vector<env::Address>& endpoints, const os::TlsClient& tls,
                             const std::string& token) {
   SystemSender sender(tls);
-  return ClusterQuery{sender, endpoints, token}.settled();
+  const ClusterQuery query{sender, endpoints, token};
+  ClusterStatus cluster = query.settled();
+  if (cluster.id != 0) find_other_clusters(query, cluster);
+  return cluster;
 }
 
 ServerRequest ClusterQuery::call(std::string path, std::string message) const {

@@ -23,6 +23,7 @@ class ServerConnection final : private env::ConnectionHandler {
   void start(Result<std::unique_ptr<env::Connection>> connected) {
     if (!connected) return end(connected.error().message);
     socket_ = std::move(*connected);
+    reply_.remote = socket_->peer().remote;
     reply_.sent = loop_.wall();
     reply_.received.resize(requests_.size());
     for (const ServerRequest& request : requests_) {
@@ -121,7 +122,7 @@ std::vector<ServerReply> SystemSender::send(const std::vector<env::Address>& ser
   os::Network network;
   os::Loop loop("requests");
   const auto connect = [&](const env::Address& server, RequestLoop::Connected done) {
-    env::Address& machine = machines_.try_emplace(server.text(), server).first->second;
+    env::Address& machine = machines_.try_emplace(server.text() + ' ' + server.preferred, server).first->second;
     tls_.connect(network, loop, machine, timeout, [&machine, done = std::move(done)](auto made) mutable {
       if (made) machine = env::at_same_machine(machine, (*made)->peer());
       done(std::move(made));
@@ -133,7 +134,7 @@ std::vector<ServerReply> SystemSender::send(const std::vector<env::Address>& ser
     const ServerReply& reply = replies[i];
     const bool is_served =
         reply.error.empty() && !reply.answers.empty() && reply.answers.front().status() == wire::GrpcStatus::Ok;
-    if (!is_served) machines_.erase(servers[i].text());
+    if (!is_served) machines_.erase(servers[i].text() + ' ' + servers[i].preferred);
   }
   return replies;
 }

@@ -29,6 +29,7 @@ struct ServerReply {
   std::vector<wire::GrpcAnswer> answers;  // one for each request, complete if `closed`; none without a connection
   WallTime sent;                          // when the requests were sent
   std::vector<WallTime> received;         // when each answer was complete
+  std::string remote;                     // the IP address and port that took the connection
 };
 
 // The network and the clock of a command that blocks. Tests implement the interface on virtual time.
@@ -55,7 +56,7 @@ class SystemSender final : public RequestSender {
 
  private:
   os::TlsClient tls_;
-  std::map<std::string, env::Address> machines_;  // by the text of the address
+  std::map<std::string, env::Address> machines_;  // by the text of the address and its preferred machine
 };
 
 // A loop for one call of send_requests(). The loop must run no task after that call.

@@ -44,6 +44,12 @@ std::string notes_on(const ClusterStatus& cluster) {
   if (const auto names = health::members_with_unreported_links(cluster); !names.empty()) {
     out += printable(fmt::format("not checked, because not reported: the links of {}", fmt::join(names, ", "))) + '\n';
   }
+  if (const auto names = health::possible_founders(cluster); !names.empty()) {
+    out += printable(fmt::format(
+               "{} may found a new cluster after a loss of the disks: add --may-found false (Helm: mayFound=false)",
+               fmt::join(names, ", "))) +
+           '\n';
+  }
   if (const std::optional<int64_t> age = cluster.backup_age_s()) {
     out +=
         fmt::format("the newest backup is {} old\n", wire::duration_text(seconds(std::min<int64_t>(*age, INT32_MAX))));

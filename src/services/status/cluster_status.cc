@@ -138,10 +138,31 @@ void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>&
   out.insert(out.end(), errors.begin(), errors.end());
 }
 
+OtherClusters other_clusters_of(const ClusterStatus& cluster) {
+  OtherClusters all = cluster.others_at_name;
+  for (const MemberStatus* member : answering_members(cluster)) {
+    for (const auto& [id, addresses] : member->others_at_seeds) all[id].insert(addresses.begin(), addresses.end());
+  }
+  return all;
+}
+
+std::string refusal_at_name_text(const MemberStatus& server) {
+  return fmt::format("{} shares the name of this cluster, but may belong to another one: {}", server.address,
+                     server.error);
+}
+
 // The problems that were observed.
 std::vector<std::string> faults_of(const ClusterStatus& cluster) {
   std::vector<std::string> out;
   add_member_problems(cluster, out);
+  for (const auto& [id, addresses] : other_clusters_of(cluster)) {
+    const std::string found =
+        id == hex(cluster.id) ? "different servers with the same ids answer" : fmt::format("cluster {} answers", id);
+    out.push_back(
+        fmt::format("two clusters share one name or list of seeds: {} at {}, so clients may see different data and "
+                    "hold the same lock",
+                    found, fmt::join(addresses, ", ")));
+  }
   std::ranges::copy(broken_links(answering_members(cluster)), std::back_inserter(out));
   if (cluster.id == 0 && std::ranges::none_of(cluster.members, &MemberStatus::fails_tls)) {
     out.emplace_back("no endpoint answers: is a server running there? Use --endpoints to name others");
@@ -154,6 +175,9 @@ std::vector<std::string> blind_spots_of(const ClusterStatus& cluster) {
   std::vector<std::string> out;
   if (cluster.id != 0 && cluster.voters() == 0) {
     out.emplace_back("the voters are unknown, because no answer lists the members: ask at the address of a voter");
+  }
+  for (const MemberStatus& server : cluster.refusing_at_name) {
+    if (!server.fails_tls) out.push_back(refusal_at_name_text(server));
   }
   for (const MemberStatus* member : answering_members(cluster)) {
     if (member->metrics_error.empty()) continue;
@@ -351,6 +375,10 @@ std::vector<std::string> warnings_of(const ClusterStatus& cluster) {
                                 name_of(member), *member.disk_free >> 20));
     }
   }
+  // Clients pass a server with a foreign certificate, so that server hides no fault.
+  for (const MemberStatus& server : cluster.refusing_at_name) {
+    if (server.fails_tls) out.push_back(refusal_at_name_text(server));
+  }
   add_expiry_warnings(cluster, out);
   add_rotation_warnings(cluster, out);
   add_datacenter_warnings(cluster, out);
@@ -362,6 +390,11 @@ std::vector<std::string> warnings_of(const ClusterStatus& cluster) {
 
 std::vector<std::string> advice_for(const ClusterStatus& cluster) {
   std::vector<std::string> out;
+  if (!other_clusters_of(cluster).empty()) {
+    out.emplace_back(
+        "decide which cluster stays, and stop the servers of the other one; see "
+        "docs/operate/copies.md#two-clusters-at-one-name");
+  }
   if (stalls_stop_writes(cluster)) {
     out.emplace_back(
         "repair the disks, or start the members that are down; stop no member, because no quorum stores writes");
@@ -373,7 +406,8 @@ std::vector<std::string> advice_for(const ClusterStatus& cluster) {
     out.push_back(fmt::format("start or reconnect {} of these members: {}. No data is lost then",
                               missing_voters(cluster), fmt::join(silent, ", ")));
     out.emplace_back(
-        "only if they are lost for good, stop a remaining member and run `witan recover` on its data; with a cluster "
+        "only if they are lost for good, stop a remaining member and run `witan recover --data-dir DIR --end-sessions` "
+        "on its data; with a cluster "
         "file, see --recover");
   }
   if (!broken_links(answering_members(cluster)).empty()) {
@@ -382,8 +416,18 @@ std::vector<std::string> advice_for(const ClusterStatus& cluster) {
   if (has_error(cluster, " alarm:NOSPACE")) {
     out.emplace_back("delete keys, or raise memory-quota on all members; the alarm NOSPACE then clears by itself");
   }
-  if (has_error(cluster, " alarm:CORRUPT")) out.emplace_back("restore a backup with `witan restore`");
+  if (has_error(cluster, " alarm:CORRUPT"))
+    out.emplace_back(
+        "restore a backup with `witan restore FILE --end-sessions`; with a cluster file, see --restore-from");
   return out;
+}
+
+std::vector<std::string> possible_founders(const ClusterStatus& cluster) {
+  std::vector<std::string> names;
+  for (const MemberStatus* member : answering_members(cluster)) {
+    if (member->may_found) names.push_back(name_of(*member));
+  }
+  return names;
 }
 
 std::string obstacle_to_stop(const ClusterStatus& cluster, const MemberStatus& member, uint64_t stored) {
@@ -428,6 +472,7 @@ std::string json_of(const ClusterStatus& cluster) {
   out.optional("access_trial", is_on_trial(cluster));
   if (const std::optional<int64_t> age = cluster.backup_age_s()) out.field("backup_age_s", *age);
   if (const std::optional<bool> known = cluster.backup_known()) out.field("backup_known", *known);
+  out.optional("may_found", possible_founders(cluster));
   out.optional("links_unreported", members_with_unreported_links(cluster));
   if (cluster.voters() > 0)
     out.field("voters", cluster.voters()).field("failures_survived", cluster.failures_survived());

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -50,6 +51,9 @@ struct Trust {
   bool has_two() const { return oldest != newest; }
   friend auto operator<=>(const Trust&, const Trust&) = default;
 };
+
+// The addresses of servers of other clusters, by the hexadecimal ids of those clusters.
+using OtherClusters = std::map<std::string, std::set<std::string>>;
 
 // State reported by one member. The fields after `error` are only valid if `error` is empty.
 struct MemberStatus {
@@ -99,6 +103,8 @@ struct MemberStatus {
   std::optional<Trust> trust = {};               // none: no cluster file, or an earlier release
   std::vector<std::string> unreached_datacenters = {};
   bool replication_fails = false;  // only on the leader of a secondary datacenter
+  bool may_found = false;          // after the loss of its disk
+  OtherClusters others_at_seeds = {};
 
   bool votes() const { return listed && !learner; }
   bool answers() const { return error.empty(); }
@@ -108,6 +114,9 @@ struct MemberStatus {
 struct ClusterStatus {
   uint64_t id = 0;  // 0: no endpoint answered
   std::vector<MemberStatus> members;
+  // The servers that share the name of an endpoint with the members.
+  OtherClusters others_at_name = {};
+  std::vector<MemberStatus> refusing_at_name = {};  // their cluster is unknown, because they reject the credentials
 
   const MemberStatus* leader() const;
   // Number of log entries that any member reports as committed and `member` has not applied.
@@ -146,6 +155,9 @@ std::vector<std::string> problems_of(const ClusterStatus& cluster);
 std::vector<std::string> warnings_of(const ClusterStatus& cluster);
 // The next steps for an operator after a lost quorum or an alarm.
 std::vector<std::string> advice_for(const ClusterStatus& cluster);
+
+// The names of the members that would found a new cluster if all of them lost their disks.
+std::vector<std::string> possible_founders(const ClusterStatus& cluster);
 
 // Returns the reason why it is unsafe to stop `member`. Returns an empty string if a quorum of other voters serves
 // reads, has the log up to the index `stored` on disk, and has a leader or can elect one.

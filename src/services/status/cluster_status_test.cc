@@ -47,6 +47,25 @@ TEST(Verdict, EvenNumberOfVotersIsAWarning) {
   EXPECT_THAT(warnings_of(cluster), IsEmpty());
 }
 
+TEST(Verdict, OtherClusterAtTheSeedsIsOneFaultWithAdvice) {
+  ClusterStatus cluster = with_clocks({0, 0, 0});
+  for (MemberStatus& member : cluster.members) {
+    read_metrics({"\nwitan_other_cluster_serves{address=\"10.0.0.2:2380\",cluster=\"ab\"} 1\n", {}, {}}, member);
+  }
+  EXPECT_EQ(condition_of(cluster), Condition::Degraded);
+  EXPECT_THAT(problems_of(cluster), ElementsAre(HasSubstr("cluster ab answers at 10.0.0.2:2380, so")));
+  EXPECT_THAT(advice_for(cluster), ElementsAre(HasSubstr("two-clusters-at-one-name")));
+}
+
+TEST(Verdict, ServerAtTheNameThatRejectsTheUserMayBeAnotherCluster) {
+  ClusterStatus cluster = with_clocks({0, 0, 0});
+  cluster.refusing_at_name.push_back({.address = "10.0.0.2:2379", .error = "refused"});
+  EXPECT_EQ(condition_of(cluster), Condition::Unknown);
+  cluster.refusing_at_name[0].fails_tls = true;
+  EXPECT_EQ(condition_of(cluster), Condition::Healthy);
+  EXPECT_THAT(warnings_of(cluster), ElementsAre(HasSubstr("10.0.0.2:2379 shares the name")));
+}
+
 // Returns the warnings of a healthy cluster whose members have these metrics.
 std::vector<std::string> warnings_with(const std::vector<std::string>& pages) {
   ClusterStatus cluster = with_clocks({0, 0, 0});

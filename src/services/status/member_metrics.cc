@@ -176,6 +176,10 @@ void read_metrics(const MetricsAnswer& answer, MemberStatus& status) {
   for (const Sample& file : samples_of(answer.text, "witan_cluster_file_info")) {
     status.trust = Trust{file.label("oldest"), file.label("newest"), file.label("signer")};
   }
+  status.may_found = metric(answer.text, "witan_member_may_found") == 1;
+  for (const Sample& other : samples_of(answer.text, "witan_other_cluster_serves")) {
+    if (other.value == 1) status.others_at_seeds[other.label("cluster")].insert(other.label("address"));
+  }
   status.unreached_datacenters = unreached_datacenters(answer.text);
   status.replication_fails = replication_fails(answer.text);
   status.spare = metric(answer.text, "witan_member_is_spare") == 1;
