@@ -2,9 +2,9 @@
 
 #include <netdb.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <map>
 #include <mutex>
 #include <system_error>
@@ -24,16 +24,18 @@ namespace asio = boost::asio;
 
 namespace {
 
-// True if a socket of this machine can be bound to the address.
-bool is_ours(const std::string& address) {
+// Returns the error of a socket that is bound to the address.
+boost::system::error_code try_to_bind(const std::string& address) {
   asio::io_context context;
   boost::system::error_code error;
   asio::ip::tcp::socket socket(context);
   const asio::ip::tcp::endpoint endpoint(asio::ip::make_address(address, error), 0);
   if (!error) socket.open(endpoint.protocol(), error);
   if (!error) socket.bind(endpoint, error);
-  return !error;
+  return error;
 }
+
+bool is_ours(const std::string& address) { return !try_to_bind(address); }
 
 }  // namespace
 
@@ -117,27 +119,27 @@ Addresses Names::last_known(const std::string& host) const {
   return at == state_->known.end() ? Addresses() : at->second;
 }
 
-void wait_for_own_name(const env::Address& listen, const Logger& log) {
+std::string obstacle_to_listen(const env::Address& listen, const Logger& log) {
   boost::system::error_code not_literal;
   asio::ip::make_address(listen.host, not_literal);
-  constexpr int kQuietRounds = 10;
-  for (int round = 0; not_literal; ++round) {
-    const Result<Addresses> found = look_up_host(listen.host);
-    const auto is_loopback = [](const std::string& address) { return env::Address{address}.is_loopback(); };
-    if (found && !listen.is_localhost() && std::ranges::all_of(*found, is_loopback)) {
-      log.warn(
-          "other machines cannot reach {}, because the name resolves to the loopback address {} here: correct "
-          "/etc/hosts, or listen on 0.0.0.0 and advertise the name",
-          listen.text(), found->front());
-    }
-    if (found && std::ranges::any_of(*found, is_ours)) return;
-    if (round % kQuietRounds == 0) {
-      log.warn("cannot listen on {} yet: {}; waiting until the name resolves to this machine", listen.text(),
-               found ? fmt::format("the name resolves to {}, which is another machine", found->front())
-                     : fmt::format("the name has no address ({})", found.error().message));
-    }
-    ::sleep(1);
+  if (!not_literal) {
+    // The listener reports the errors that do not pass, such as ::1 on a machine without IPv6.
+    if (listen.is_loopback() || try_to_bind(listen.host).value() != EADDRNOTAVAIL) return {};
+    return fmt::format("cannot listen on {} yet; waiting until a network interface of this machine has that address",
+                       listen.text());
   }
+  const Result<Addresses> found = look_up_host(listen.host);
+  const auto is_loopback = [](const std::string& address) { return env::Address{address}.is_loopback(); };
+  if (found && !listen.is_localhost() && std::ranges::all_of(*found, is_loopback)) {
+    log.warn(
+        "other machines cannot reach {}, because the name resolves to the loopback address {} here: correct "
+        "/etc/hosts, or listen on 0.0.0.0 and advertise the name",
+        listen.text(), found->front());
+  }
+  if (found && std::ranges::any_of(*found, is_ours)) return {};
+  return fmt::format("cannot listen on {} yet: {}; waiting until the name resolves to this machine", listen.text(),
+                     found ? fmt::format("the name resolves to {}, which is another machine", found->front())
+                           : fmt::format("the name has no address ({})", found.error().message));
 }
 
 }  // namespace witan::os

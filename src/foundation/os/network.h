@@ -78,8 +78,9 @@ class Network final : public env::Network {
   const std::unique_ptr<Names> names_;
 };
 
-// Blocks until the host name in `listen` resolves to an address of this machine, and logs why it waits. A container's
-// own name may be resolvable only after its programs have started. An address instead of a name needs no wait.
-void wait_for_own_name(const env::Address& listen, const Logger& log);
+// Returns why the host of `listen` is no address of this machine yet, or an empty text. DHCP may answer late, and a
+// container's own name may be resolvable only after its programs have started. Blocks for DNS, and warns of a name
+// that resolves to loopback.
+std::string obstacle_to_listen(const env::Address& listen, const Logger& log);
 
 }  // namespace witan::os

@@ -76,7 +76,7 @@ Result<int> run_agent(std::span<const std::string> words, config::ConfigSources&
     std::fputs((kAgentHelp + config::GoFlags::describe(config::agent_flags())).c_str(), stdout);
     return 0;
   }
-  config::AgentConfig agent = TRY(read_agent_config(flags, sources));
+  config::AgentConfig agent = TRY(read_config_of_starting_agent(flags, sources));
   config::Config& config = agent.member;
   TemporaryPath directory;
   if (config.data_dir.empty()) config.data_dir = directory.path = TRY(make_dev_directory(sources));

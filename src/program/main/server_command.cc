@@ -50,6 +50,8 @@ Result<std::optional<config::Config>> take_server_command(std::vector<std::strin
   if (words.size() > 1 && words.front() == "witan") words.erase(words.begin());
   if (words.empty() || names_file || std::ranges::count(kServers, words.front()) == 0) return std::nullopt;
   config::Config server = TRY(read_server_command(words, sources));
+  if (arguments.front() == "restore" && server.own_address && !server.own_address->host)
+    return server.own_address->host.error();
   arguments.erase(marker, arguments.end());
   if (arguments.front() != "restore") arguments.push_back("--data-dir=" + server.data_dir);
   return std::optional(std::move(server));

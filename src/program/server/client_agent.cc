@@ -12,6 +12,7 @@
 #include <fmt/ranges.h>
 
 #include "api/agent/agent.h"
+#include "foundation/env/timer.h"
 #include "foundation/os/disk.h"
 #include "foundation/os/loop.h"
 #include "foundation/os/machine.h"
@@ -41,7 +42,10 @@ class AgentProcess {
       started = start();
       if (!started) loop_.stop();
     });
+    env::Timer restart(loop_);
+    supervisor_.restart().watch(restart, [this] { begin_to_stop(false, [](const Result<>&) {}); });
     loop_.run();
+    restart.cancel();
     signals_.reset();
     listeners_.clear();
     reloader_.reset();
@@ -69,7 +73,10 @@ class AgentProcess {
     api::consul::Server::Parts parts{.prober = system_prober(loop_, log_), .log = log_};
     parts.dialer = system_dialer(loop_);
     parts.process.reload = [this](auto done) { reloader_->reload(std::move(done)); };
-    parts.process.leave = [this](auto done) { begin_to_stop(true, std::move(done)); };
+    parts.process.leave = [this](auto done) {
+      supervisor_.restart().forbid();
+      begin_to_stop(true, std::move(done));
+    };
     parts.process.measure = [this](auto done) { metrics_.gather(loop_, std::move(done)); };
     env::Network& members = networks_.members();
     agent_ = TRY(agent::Agent::open(std::move(options), {loop_, worker_, disk_, members, std::move(parts)}));
@@ -122,7 +129,8 @@ class AgentProcess {
       networks_.certificates().reload();
       return reloader_->reload(nullptr);
     }
-    if (stopping_) std::_Exit(128 + number);
+    if (stopping_ && !supervisor_.restart().is_due()) std::_Exit(128 + number);
+    supervisor_.restart().forbid();
     log_.info("signal {}: stopping (a second one ends the process at once)", number);
     const config::ClientAgentConfig& own = *config_.client_agent;
     begin_to_stop(number == SIGINT ? own.leave_on_interrupt : own.leave_on_terminate, [](const Result<>&) {});
@@ -133,7 +141,7 @@ class AgentProcess {
     if (stopping_) return done(fail(Code::Refused, "the agent is stopping already"));
     stopping_ = true;
     os::kill_process_after(kForceAgentAfterS);
-    supervisor_.notify("STOPPING=1\nSTATUS=stopping");
+    if (!supervisor_.restart().is_due()) supervisor_.notify("STOPPING=1\nSTATUS=stopping");
     auto stop = [this, leave, done = std::move(done)](Result<> left) mutable {
       if (!left) log_.warn("{}", left.error().message);
       if (left && leave) log_.info("left the cluster");

@@ -13,6 +13,7 @@
 #include "foundation/os/cluster_key.h"
 #include "foundation/os/network.h"
 #include "foundation/os/tls_network.h"
+#include "program/server/restart_request.h"
 #include "services/checks/prober.h"
 
 namespace witan::server {
@@ -33,10 +34,13 @@ class Supervisor {
   bool exists() const { return !address_.empty(); }
   // `state` is lines such as "READY=1". A failure is logged.
   void notify(std::string_view state) const;
+  // A restart within the process, which also works without a supervisor.
+  RestartRequest& restart() const { return restart_; }
 
  private:
   std::string address_;
   Logger log_;
+  mutable RestartRequest restart_;
 };
 
 }  // namespace witan::server

@@ -108,6 +108,21 @@ Result<> apply_agent_context(Config& config, const ConfigSources& sources) {
   return {};
 }
 
+OwnAddress own_address_of_agent(const std::vector<env::Address>& members, const ConfigSources& sources) {
+  const std::vector<std::string> at_start = private_addresses(sources.interfaces());
+  Result<std::string> chosen = at_start.size() == 1 ? at_start.front() : choose_own_address(members, sources);
+  if (!chosen) chosen.error().message += ": set --advertise if this lasts";
+  const auto choose = [members, sources](const std::string& routed) {
+    const std::vector<std::string> present = private_addresses(sources.interfaces());
+    return present.size() == 1 ? present.front() : choose_own_address(members, sources, routed);
+  };
+  const auto apply = [](Config& config, const std::string& host) {
+    config.consul.options.address = config.client_agent->address = host;
+    return Result<>();
+  };
+  return {.host = chosen, .others = members, .choose = choose, .apply = apply};
+}
+
 }  // namespace
 
 std::span<const Setting> agent_settings() {
@@ -116,9 +131,8 @@ std::span<const Setting> agent_settings() {
 }
 
 Config default_agent_config(const ConfigSources& sources) {
-  const std::vector<std::string> addresses = private_addresses(sources.interfaces());
   Config config;
-  config.client_agent = ClientAgentConfig{.address = addresses.size() == 1 ? addresses[0] : ""};
+  config.client_agent = ClientAgentConfig();
   config.name = sources.host_name;
   config.data_dir = "witan-agent-data";
   config.consul.options.datacenter.clear();  // until complete_agent_config()
@@ -136,9 +150,8 @@ Result<> complete_agent_config(Config& config, const ConfigSources& sources) {
   }
   if (!agent.context.empty() && agent.endpoints.empty()) TRY(apply_agent_context(config, sources));
   if (!agent.address.empty()) return {};
-  const Result<std::string> chosen = choose_own_address(agent.endpoints, sources);
-  if (!chosen) return fail(Code::Invalid, chosen.error().message + ": set --advertise");
-  agent.address = *chosen;
+  config.own_address = own_address_of_agent(agent.endpoints, sources);
+  agent.address = config.own_address->host.value_or(kUnchosenHost);
   return {};
 }
 

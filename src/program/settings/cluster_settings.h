@@ -33,6 +33,9 @@ Result<> check_cluster_settings(Config& config);
 // Returns this machine's address for `others`: the source address of the route to them, or else the address with the
 // default route, or else the only external address. Loopback only if all of `others` are loopback. Error: Invalid.
 Result<std::string> choose_own_address(const std::vector<env::Address>& others, const ConfigSources& sources);
+// The same without DNS, for OwnAddress::choose.
+Result<std::string> choose_own_address(const std::vector<env::Address>& others, ConfigSources sources,
+                                       const std::string& routed);
 // Parses the host of --advertise or --bind.
 Parsed<void> set_own_host(std::string& into, std::string_view text);
 

@@ -10,6 +10,7 @@
 #include "foundation/base/digest.h"
 #include "program/settings/cluster_settings.h"
 #include "program/settings/consul_serving.h"
+#include "program/settings/idle_settings.h"
 #include "program/settings/tls_settings.h"
 
 namespace witan::config {
@@ -659,6 +660,13 @@ Result<> check_zookeeper(Config& config) {
   return {};
 }
 
+// Releases have stored these values with their line breaks, so a shorter value would name other data.
+bool names_stored_data(const Setting& setting) {
+  constexpr std::string_view kNames[] = {"name",        "data-dir",         "initial-cluster-token", "zone",
+                                         "consul-root", "curator-prefixes", "endpoint-prefixes"};
+  return std::ranges::count(kNames, setting.name) > 0;
+}
+
 }  // namespace
 
 std::span<const Setting> settings() {
@@ -690,6 +698,13 @@ std::string environment_name(std::string_view setting) {
 Result<> apply_setting(Config& config, const Setting& setting, std::string_view text, std::string_view where) {
   // The system would use a path or a host name only up to this character.
   if (text.contains('\0')) return fail(Code::Invalid, fmt::format("{}: a value cannot contain NUL", where));
+  // A value from a file or from a Secret of Kubernetes often ends with a line break.
+  const std::string_view line = text.substr(0, text.find_last_not_of("\r\n") + 1);
+  if (!line.empty() && !names_stored_data(setting)) text = line;
+  if (text != line) {
+    config.warnings.push_back(fmt::format("the line break at the end of --{} is part of its value", setting.name));
+  }
+  config.given.emplace(setting.name);
   const Parsed<void> applied = setting.apply(config, text);
   if (applied) return {};
   return fail(Code::Invalid, fmt::format("{}: {}", where, applied.error()));
@@ -719,6 +734,7 @@ Result<> check(Config& config) {
         fmt::format("--election-ms {} is too short for --heartbeat-ms {}: it must be at least five times as long",
                     config.election / milliseconds(1), config.heartbeat / milliseconds(1)));
   }
+  warn_of_idle_settings(config);
   if (config.initial_cluster.empty())
     config.initial_cluster = {{.name = config.name, .address = *config.peer_advertise}};
   return {};

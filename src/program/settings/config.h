@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -21,6 +22,7 @@
 #include "program/settings/access_config.h"
 #include "program/settings/cluster_config.h"
 #include "program/settings/federation_config.h"
+#include "program/settings/own_address.h"
 #include "program/settings/refusals.h"
 #include "program/settings/sasl_users.h"
 #include "program/settings/tls_config.h"
@@ -148,7 +150,10 @@ struct Config {
   // Set for `consul agent -server`, unless WITAN_ variables name the members or the peer port of a single server. If
   // the seeds are all expected servers, `initial_cluster` has them; otherwise `initial_cluster` has only this member.
   std::optional<Founding> founding;
-  std::optional<ClientAgentConfig> client_agent;  // none: the process is a member
+  std::optional<ClientAgentConfig> client_agent;      // none: the process is a member
+  std::optional<OwnAddress> own_address;              // none: the settings name the advertised address
+  std::set<std::string> given;                        // the names of the settings that apply_setting() has stored
+  std::optional<std::string> stray_cluster_variable;  // the value of WITAN_CLUSTER, if it is a word that names no file
   std::string name = "n1";
   std::string data_dir = "witan-data";
   // The data directories that the configuration of ZooKeeper or Consul names.

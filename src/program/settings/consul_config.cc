@@ -155,8 +155,9 @@ Result<std::vector<env::Address>> agent_addresses(const std::string& where, cons
     if (out.size() > kMaxAgentAddresses)
       return invalid(fmt::format("at most {} addresses are allowed", kMaxAgentAddresses));
   }
-  if (out.empty())
-    return invalid(text.contains("{{") ? "the template finds no address on this machine" : "expected an address");
+  if (out.empty() && text.contains("{{"))
+    return fail(Code::Unavailable, where + ": the template finds no address on this machine");
+  if (out.empty()) return invalid("expected an address");
   return out;
 }
 
@@ -480,6 +481,29 @@ Result<Config> config_of_agent(AgentSettings agent, bool is_dev, const ConfigSou
   return config;
 }
 
+bool chooses_own_address(const AgentSettings& agent, const ConfigSources& sources) {
+  if (!agent.advertise_addr.empty()) return agent.advertise_addr.contains("{{");
+  return (agent.serf_addr + agent.bind_addr).contains("{{") ||
+         bound_agent_address(agent, sources).value_or(env::Address()).is_wildcard();
+}
+
+// Any address of an agent may be a template, so a change derives the whole Config again.
+OwnAddress own_address_of_consul(const AgentSettings& agent, bool is_dev, const ConfigSources& sources) {
+  const auto derive = [agent, is_dev, sources] { return config_of_agent(agent, is_dev, sources); };
+  const auto choose = [derive](const std::string&) -> Result<std::string> {
+    const Config fresh = TRY(derive());
+    return fresh.peer_advertise->host;
+  };
+  const auto apply = [derive](Config& config, const std::string&) -> Result<> {
+    Config fresh = TRY(derive());
+    if (fresh.data_dir.empty()) fresh.data_dir = config.data_dir;
+    fresh.reread = config.reread;
+    config = std::move(fresh);
+    return {};
+  };
+  return {{}, addresses_of(joined_servers(agent, sources).value_or(AgentServers())), choose, apply};
+}
+
 }  // namespace
 
 std::string agent_flags() {
@@ -495,6 +519,22 @@ Result<GoFlags> parse_agent_flags(std::span<const std::string> words, const Refu
 Result<AgentConfig> read_agent_config(const GoFlags& flags, const ConfigSources& sources) {
   const AgentSettings agent = TRY(read_agent_settings(flags, sources));
   Config config = TRY(config_of_agent(agent, flags.is_on("dev"), sources));
+  config.reread = [flags, sources]() -> Result<Config> { return TRY(read_agent_config(flags, sources)).member; };
+  return AgentConfig{std::move(config), agent.pid_file};
+}
+
+Result<AgentConfig> read_config_of_starting_agent(const GoFlags& flags, const ConfigSources& sources) {
+  const AgentSettings agent = TRY(read_agent_settings(flags, sources));
+  const bool is_dev = flags.is_on("dev");
+  const Result<Config> complete = config_of_agent(agent, is_dev, sources);
+  if (!complete && complete.error().code != Code::Unavailable) return complete.error();
+  Config config = complete.value_or(Config{.data_dir = ""});
+  if (!complete) TRY(apply_agent_basics(config, agent));
+  if (!complete && !is_dev) TRY(apply_agent_data_dir(config, agent));
+  if (!complete || chooses_own_address(agent, sources)) {
+    config.own_address = own_address_of_consul(agent, is_dev, sources);
+    config.own_address->host = complete ? Result<std::string>(config.peer_advertise->host) : complete.error();
+  }
   config.reread = [flags, sources]() -> Result<Config> { return TRY(read_agent_config(flags, sources)).member; };
   return AgentConfig{std::move(config), agent.pid_file};
 }

@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "foundation/env/name_service.h"
+
 namespace witan::config {
 
 namespace {
@@ -34,6 +36,31 @@ env::Address unlisted_address(env::Address address, const std::vector<NamedAddre
   return address;
 }
 
+// Without a route to the other servers, the most similar address may be that of a local bridge. A founder must wait
+// then, because the id of the cluster depends on its address. `unnamed` still has the wildcard for this server.
+std::optional<OwnAddress> own_address_of_server(const Config& unnamed, const ConfigSources& sources) {
+  std::vector<env::Address> others;
+  for (const NamedAddress& member : unnamed.initial_cluster) {
+    if (!member.address.is_wildcard()) others.push_back(member.address);
+  }
+  const bool uses_interfaces = !others.empty() && env::is_ip_address(others[0].host) && !others[0].is_loopback();
+  if (!uses_interfaces || !sources.own_address_towards) return std::nullopt;
+  const auto choose = [other = others[0].host, sources](const std::string& routed) -> Result<std::string> {
+    if (!routed.empty()) return own_host_beside(other, sources);
+    return fail(Code::Invalid, fmt::format("there is no route to {}: set --peer-advertise if this lasts", other));
+  };
+  const auto apply = [unnamed, sources](Config& config, const std::string& host) {
+    config.initial_cluster = unnamed.initial_cluster;
+    config.zookeeper.advertise = unnamed.zookeeper.advertise;
+    config.warnings = unnamed.warnings;
+    config.peer_advertise->host = host;
+    name_own_server(config, sources);
+    const Result<> valid = check(config);
+    return valid ? check_exposure(config) : valid;
+  };
+  return OwnAddress{choose(sources.own_address_towards(others[0].host)), others, choose, apply};
+}
+
 }  // namespace
 
 void name_own_server(Config& config, const ConfigSources& sources) {
@@ -41,6 +68,7 @@ void name_own_server(Config& config, const ConfigSources& sources) {
   const auto own = std::ranges::find_if(config.initial_cluster, is_wildcard);
   if (!config.zookeeper.file || !config.peer_advertise || own == config.initial_cluster.end()) return;
   if (config.peer_advertise->is_wildcard()) {
+    config.own_address = own_address_of_server(config, sources);
     const auto other = std::ranges::find_if_not(config.initial_cluster, is_wildcard);
     config.peer_advertise->host =
         other == config.initial_cluster.end() ? sources.host_name : own_host_beside(other->address.host, sources);
