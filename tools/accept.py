@@ -17,11 +17,13 @@ RELEASES = json.loads((ROOT / "tests/released/levels.json").read_text())
 # The marks of the black-box tests of each part.
 MARKS = {
     "upgrade": "accept and released",
-    "install": "accept and not released and not agent and not etcd and not moving and not programs and not packaged",
+    "install": "accept and not released and not agent and not etcd and not moving and not programs and not packaged"
+               " and not stores",
     "agent": "accept and agent",
     "etcd": "accept and etcd",
     "moving": "accept and moving and not released",
     "programs": "accept and programs",
+    "stores": "accept and stores",
     "soak": "soak",
 }
 # The parts that try the files of `./dev package`: their tests in tests/delivery, and the architectures that these need.

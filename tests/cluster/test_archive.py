@@ -107,6 +107,15 @@ def test_a_full_disk_delays_the_archive_without_a_loss(member, small_disk):
     assert dry_run(archive)["revision"] == revision
 
 
+def test_an_archiver_that_stops_after_its_cluster_reports_no_success(member, tmp_path):
+    with archiver(tmp_path / "archive", member.endpoint, "--timeout", "500ms") as running:
+        wait_for(running, "verified a full backup")
+        member.kill()
+        assert running.interrupt() == 1
+        wait_for(running, "may lack the last changes")
+    assert "--keep has no effect with --verify" in witan("archive", tmp_path, "--verify", "--keep", "1h", code=1)
+
+
 def test_an_empty_cluster_at_the_same_address_deletes_nothing(member, tmp_path):
     archive = tmp_path / "archive"
     put(member, "precious")

@@ -1,5 +1,6 @@
 """Backups and archives at s3://, in a real object store."""
 
+import itertools
 import json
 import random
 import re
@@ -104,7 +105,7 @@ def test_mistakes_and_a_second_archiver_delete_nothing(run, store, member, tmp_p
     assert "NoSuchKey" in run("restore", url + "x", "--dry-run", code=1)
     for command in (["archive"], ["backup"], ["restore", "--dry-run"], ["undo", "/", "--from"]):
         assert "check AWS_SECRET_ACCESS_KEY" in run(*command, url, AWS_SECRET_ACCESS_KEY="wrong", code=1)
-        assert "no credentials" in run(*command, url, AWS_ACCESS_KEY_ID="", code=1)
+        assert re.search("no credentials.*Instance roles", run(*command, url, AWS_ACCESS_KEY_ID="", code=1))
         assert "create the bucket" in run(*command, "s3://misspelt/a", code=1)
     assert names(store, "mistakes") == before != []
 
@@ -166,6 +167,67 @@ def test_file_that_cannot_be_fetched_is_not_called_damaged(run, store):
     with relay(store, refuse_full_backups) as address:
         said = run(*once, address=address, code=1)
     assert "503" in said and "new full backup" not in said and names(store, "unfetched") == before
+
+
+def refusal(name, status=403):
+    return status, f"<Error><Code>{name}</Code></Error>"
+
+
+@pytest.mark.parametrize("outage_s", [3.5, pytest.param(65, marks=pytest.mark.soak)])
+def test_restore_fetches_a_bounded_number_of_files_and_outlasts_an_outage(run, store, member, tmp_path, outage_s):
+    url, folder, asked = f"s3://backups/slow{outage_s}", tmp_path / "archive", {}
+
+    def fail_for_a_while(request, _):
+        if not request.path.endswith(".entries") or (asked and time.monotonic() > min(asked.values()) + outage_s):
+            return None
+        asked.setdefault(request.path, time.monotonic())
+        return refusal("SlowDown", 503)
+
+    for number in range(20):
+        revision = json.loads(run("put", "a", number, "--json"))["revision"]
+        run("archive", folder, "--once")
+    store.call("PUT", f"{url[4:]}/", "-T", "{" + ",".join(map(str, folder.iterdir())) + "}")
+    with relay(store, fail_for_a_while) as address:
+        done = subprocess.run([harness.require_witan(), "restore", url, "--dry-run", "--json"], env=variables(address),
+                              capture_output=True, text=True, check=True)
+    assert json.loads(done.stdout)["revision"] == revision and len(asked) == 16
+    assert done.stderr.count("trying again") >= outage_s // 15
+
+
+def test_archiver_needs_no_deletion_and_fails_without_its_last_upload(run, store, member):
+    url, refused = "s3://backups/undeletable", {"DELETE": refusal("AccessDenied")}
+    with relay(store, lambda request, _: refused.get(request.command)) as address:
+        run("archive", url, "--once", "--interval", "200ms", address=address)
+        with archiver(url, address, member, "--keep", "1s", "--full-every", "1s") as running:
+            eventually(lambda: run("put", "a", "b", "--json") and str(names(store, "undeletable")).count(".full") > 1)
+            wait_for(running, "the old files stay")
+            refused["PUT"] = refusal("QuotaExceeded")
+            run("put", "a", "late")
+            assert running.interrupt() == 1
+            wait_for(running, "may lack the last changes")
+    assert "all files are whole" in run("archive", url, "--verify")
+
+
+def test_store_that_fails_a_rewrite_or_a_download_gets_no_success(run, store, member):
+    writes = itertools.count()
+    with relay(store, lambda request, _: request.command == "PUT" and next(writes) and refusal("Locked")) as address:
+        assert "overwrite its lock" in run("archive", "s3://backups/once", "--once", address=address, code=1)
+    uploaded, answer = set(), (206, "other bytes")
+
+    def spoil_downloads(request, _):
+        if request.command == "PUT" and not request.path.endswith("lock"):
+            uploaded.add(request.path)
+        return request.command == "GET" and request.path in uploaded and answer
+
+    with relay(store, spoil_downloads) as address:
+        for words in (["backup"], ["archive", "--once", "--interval", "200ms"]):
+            said = run(*words, f"s3://backups/spoilt-{words[0]}", address=address, code=1)
+            assert "cannot be read back" in said and "verified" not in said
+        assert "no backup yet" in run("status")
+        answer = refusal("AccessDenied")
+        done = subprocess.run([harness.require_witan(), "backup", "s3://backups/blind", "--endpoints", member.endpoint],
+                              env=variables(address), capture_output=True, text=True, check=True)
+        assert "the upload is not verified" in done.stderr
 
 
 def test_kill_during_an_upload_leaves_no_file_and_no_parts(run, store, member):
@@ -232,6 +294,8 @@ def test_profile_names_the_keys_the_endpoint_and_its_authority(run, store, tmp_p
         assert "AWS_CA_BUNDLE" in run("backup", "s3://backups/profile.db", code=1, **own)
         (tmp_path / ".aws/config").write_text(f"{config}ca_bundle = {tmp_path}/cert\n")
         run("backup", "s3://backups/profile.db", **own)
+        own |= {"AWS_PROFILE": "", "AWS_DEFAULT_PROFILE": "ops\n", "AWS_REGION": "us-east-1\n"}
+        run("restore", "s3://backups/profile.db", "--dry-run", **own)
 
 
 def test_web_identity_is_exchanged_again_when_its_credentials_expire(run, store, tmp_path):
@@ -253,3 +317,18 @@ def test_web_identity_is_exchanged_again_when_its_credentials_expire(run, store,
         run("backup", "s3://backups/identity.db", address=address, AWS_ACCESS_KEY_ID="", AWS_ROLE_ARN="arn:a/b",
             AWS_WEB_IDENTITY_TOKEN_FILE=str(token))
     assert [(one["RoleArn"], one["WebIdentityToken"]) for one in forms] == [("arn:a/b", "first"), ("arn:a/b", "second")]
+
+
+def test_backup_of_another_cluster_stays_in_the_bucket(run, store, make_cluster):
+    url, other = "s3://backups/two/b.db", ("--endpoints", make_cluster(1).endpoints)
+    run("put", "colour", "blue")
+    reports = [json.loads(run("backup", url, "--json", *flags)) for flags in ((), (), other, other)]
+    assert len(names(store, "two")) == 2 and run("get", "colour", "--from", reports[2]["kept"]) == "blue"
+
+    def deny_reading(request, _):
+        if request.command == "GET" and "?" not in request.path:
+            return 403, "<Error><Code>AccessDenied</Code></Error>"
+        return None
+
+    with relay(store, deny_reading) as address:
+        assert "grant s3:GetObject" in json.loads(run("backup", url, "--json", address=address))["warnings"][0]

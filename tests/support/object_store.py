@@ -40,12 +40,16 @@ class Store:
         self.process.kill()
         self.process.wait()
 
-    def call(self, method, path, *flags):
-        """Returns None after a failure of curl."""
-        done = subprocess.run(["curl", "-s", "--noproxy", "*", "-X", method, "--aws-sigv4", "aws:amz:us-east-1:s3",
-                               "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", "-u", f"{KEY}:{SECRET}", *flags,
-                               f"http://{self.address}{path}"], capture_output=True, text=True, check=False)
-        return done.stdout if done.returncode == 0 else None
+    def call(self, *arguments):
+        return call(self.address, *arguments)
+
+
+def call(address, method, path, *flags):
+    """Returns None after a failure of curl."""
+    done = subprocess.run(["curl", "-s", "--noproxy", "*", "-X", method, "--aws-sigv4", "aws:amz:us-east-1:s3",
+                           "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", "-u", f"{KEY}:{SECRET}", *flags,
+                           f"http://{address}{path}"], capture_output=True, text=True, check=False)
+    return done.stdout if done.returncode == 0 else None
 
 
 def variables(address, **changed):
@@ -58,11 +62,12 @@ def relay(store, intercept, tls=None):
     """Yields its address. `intercept(request, body)` returns a status and a text, or None to ask the store."""
     class Handler(http.server.BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
+        disable_nagle_algorithm = True
 
         def answer(self):
             body, headers = self.rfile.read(int(self.headers.get("Content-Length", 0))), {}
             if own := intercept(self, body):
-                status, text = own[0], own[1].encode()
+                status, text = own[0], own[1].encode() if isinstance(own[1], str) else own[1]
             else:
                 with contextlib.closing(http.client.HTTPConnection(store.address)) as link:
                     link.request(self.command, self.path, body, dict(self.headers))
@@ -78,6 +83,7 @@ def relay(store, intercept, tls=None):
     for method in ("GET", "PUT", "POST", "DELETE"):
         setattr(Handler, f"do_{method}", Handler.answer)
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        server.socket.listen(64)  # a restore opens many connections at once
         if tls:
             server.socket = tls.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, daemon=True).start()
