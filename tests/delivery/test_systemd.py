@@ -81,7 +81,7 @@ def test_units_return_after_a_kill_and_after_a_loss_of_power(guest):
 def test_archive_restores_a_lost_directory(guest):
     revision = json.loads(retry(guest, "witan put /key archived --json"))["revision"]
     retry(guest, f"witan restore /var/lib/witan-archive --to {revision} --dry-run")
-    guest.run(f"systemctl stop {UNITS}")
+    guest.run(f"systemctl stop witan-archive; systemctl stop {UNITS}")
     assert shown(guest, "Result") == ["success"] * 3
     guest.run("rm -r /var/lib/witan/*; printf '%s\\n' 'restore-from = \"/var/lib/witan-archive\"'"
               f" 'hold-writes = \"1s\"' >> /etc/witan/witan.toml; systemctl start {UNITS}")
