@@ -22,22 +22,20 @@ def run_import(tmp_path):
     return lambda *flags: subprocess.check_output([harness.require_witan(), "import", "zookeeper", tmp_path, *flags])
 
 
-def test_unused_zookeeper_is_imported_and_served(run_import, make_cluster, tmp_path):
+def test_unused_zookeeper_is_imported_and_served(run_import, make_cluster):
     member = make_cluster(1, start=False)[0]
-    run_import("--data-dir", member.data_dir, "--peer-listen", member.peer_port.address, "--initial-cluster-token=t1",
-               "--data-log-dir", tmp_path)
+    run_import("--data-dir", member.data_dir, "--peer-listen", member.peer_port.address, "--initial-cluster-token=t1")
     member.start().wait_ready()
     assert harness.etcdctl(member.endpoint, "put", "/a", "1").out == "OK\n"
 
 
 @pytest.mark.usefixtures("run_import")
-def test_import_that_may_lose_znodes_fails(tmp_path):
+def test_import_that_may_lose_znodes_fails_or_warns(tmp_path):
     words = ["import", "zookeeper", tmp_path, "--data-dir", tmp_path / "new"]
     logs = ["--data-log-dir", tmp_path / "logs"]
     (tmp_path / "logs").mkdir()
-    assert "an import would fail" in run_witan(*words[:3], "--dry-run", code=0).stderr
-    for flags in ([], logs):
-        assert "has no transaction log" in witan(*words, *flags, code=1)
+    assert "unknown whether the import is whole" in run_witan(*words[:4], tmp_path / "unsure", code=0).stderr
+    assert "has no transaction log" in witan(*words, *logs, code=1)
     (tmp_path / "logs/version-2").mkdir()
     (tmp_path / "snapshot.5").write_bytes(b"ZKSN")
     assert "snapshot.5 is damaged" in witan(*words, *logs, code=1)

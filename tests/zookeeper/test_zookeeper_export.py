@@ -105,8 +105,7 @@ def test_member_refuses_its_old_data_beside_an_export_until_a_new_import(tmp_pat
         export(server.data_dir, "--data-dir", server.data_dir)
         assert server.start().wait_exit(30) != 0 and server.output.wait_for("has gone back to ZooKeeper", 10)
         shutil.rmtree(server.data_dir / "witan")
-        witan("import", "zookeeper", server.data_dir, "--data-log-dir", server.data_dir,
-              "--data-dir", server.data_dir / "witan")
+        witan("import", "zookeeper", server.data_dir, "--data-dir", server.data_dir / "witan")
         server.start().wait_ready()
 
 

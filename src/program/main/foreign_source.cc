@@ -45,8 +45,9 @@ Result<node::Backup> backup_from_etcd(const std::string& path, env::Disk& disk, 
 
 Result<node::Backup> backup_from_zookeeper(const migrate::zookeeper::Options& directories, env::Disk& disk,
                                            std::string& report) {
+  TRY(migrate::zookeeper::check_has_logs(disk, directories, "--restore-log-dir"));
   migrate::zookeeper::Imported imported = TRY(migrate::zookeeper::read_directory(disk, directories));
-  TRY(migrate::zookeeper::check_complete(disk, directories, imported, "--restore-log-dir"));
+  TRY(migrate::zookeeper::check_skipped_snapshots(disk, directories, imported));
   auto state = TRY(migrate::zookeeper::make_store(imported));
   TRY(migrate::zookeeper::compare(*state, imported));
   report += migrate::zookeeper::describe(imported);

@@ -29,6 +29,15 @@ Result<std::string> create_data_directory(const config::Config& target, const no
       target.data_dir, target.name, identity.cluster_id, revision.value);
 }
 
+// A snapshot without any log may be all that the operator has, and releases have imported it. So that gets a warning.
+Result<> judge_files(env::Disk& disk, const zookeeper::Options& source, const zookeeper::Imported& imported) {
+  TRY(zookeeper::check_skipped_snapshots(disk, source, imported));
+  Result<> has_logs = zookeeper::check_has_logs(disk, source, "--data-log-dir");
+  if (has_logs || !source.data_log_dir.empty()) return has_logs;
+  cli::print_error("witan: warning: it is unknown whether the import is whole: " + has_logs.error().message);
+  return {};
+}
+
 }  // namespace
 
 Result<> import_zookeeper(const ImportZookeeper& options, const node::DiskContext& context,
@@ -41,7 +50,7 @@ Result<> import_zookeeper(const ImportZookeeper& options, const node::DiskContex
   }
   const zookeeper::Options source{.data_dir = options.data_dir, .data_log_dir = options.data_log_dir};
   auto imported = TRY(zookeeper::read_directory(context.disk, source));
-  const Result<> complete = zookeeper::check_complete(context.disk, source, imported, "--data-log-dir");
+  const Result<> complete = judge_files(context.disk, source, imported);
   if (!complete && options.target) return complete.error();
   if (!options.target) {
     // A dry run also serves to look into a single snapshot.

@@ -339,8 +339,7 @@ Result<Imported> read_directory(env::Disk& disk, const Options& options) {
   return DirectoryReader(disk, options).run();
 }
 
-Result<> check_complete(env::Disk& disk, const Options& options, const Imported& imported, std::string_view log_flag) {
-  const Listing data = TRY(list_files(disk, options.data_dir));
+Result<> check_has_logs(env::Disk& disk, const Options& options, std::string_view log_flag) {
   const bool has_log_dir = !options.data_log_dir.empty();
   const Listing logs = TRY(list_files(disk, has_log_dir ? options.data_log_dir : options.data_dir));
   // ZooKeeper creates version-2 in its dataLogDir at the start, even if no client ever writes.
@@ -351,6 +350,11 @@ Result<> check_complete(env::Disk& disk, const Options& options, const Imported&
                             "dataLogDir of zoo.cfg in {1}. Only if no log exists, use {1} {2}",
                             logs.directory, log_flag, shell_word(options.data_dir)));
   }
+  return {};
+}
+
+Result<> check_skipped_snapshots(env::Disk& disk, const Options& options, const Imported& imported) {
+  const Listing data = TRY(list_files(disk, options.data_dir));
   for (const DataFile& snapshot : data.snapshots) {
     const bool begins_epoch = (snapshot.zxid & 0xffffffff) == 0;  // no transaction has such a zxid
     if (snapshot.zxid <= imported.last_zxid || begins_epoch) continue;

@@ -25,8 +25,10 @@ struct Options {
 // every digest that ZooKeeper wrote.
 Result<Imported> read_directory(env::Disk& disk, const Options& options);
 
-// Refuses a result of read_directory() that may lack acknowledged writes, although ZooKeeper would start from these
-// files. `log_flag` is the flag that sets `data_log_dir`. Errors: Invalid, with the way to accept the files; Io.
-Result<> check_complete(env::Disk& disk, const Options& options, const Imported& imported, std::string_view log_flag);
+// The two checks refuse files that may lack acknowledged writes, although ZooKeeper would start from these files.
+// Errors: Invalid, with the way to accept the files; NotFound; Io. `log_flag` is the flag that sets `data_log_dir`.
+Result<> check_has_logs(env::Disk& disk, const Options& options, std::string_view log_flag);
+// `imported` must reach the zxid of each snapshot that was skipped.
+Result<> check_skipped_snapshots(env::Disk& disk, const Options& options, const Imported& imported);
 
 }  // namespace witan::migrate::zookeeper
