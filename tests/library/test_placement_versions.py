@@ -1,5 +1,6 @@
 """`witan placement versions` with real participants, whose data is a file with its version."""
 
+import re
 import shlex
 
 import pytest
@@ -68,6 +69,38 @@ def test_skipped_holder_with_newer_data_stops_the_partition_until_an_operator_ch
     assert epochs(db.complete("ab")) == [2]
     assert [(db.directory / name).read_text() for name in "ab"] == [kept, kept]
     assert db.json("versions") == {"enabled": True, "timeout_ms": 200, "timeouts": 1, "skipped": []}
+
+
+@pytest.mark.parametrize(("recipe_host", "release", "choice"), [
+    ("shop", None, "--keep"), ("shop", None, "--accept-data-loss"),
+    pytest.param("subject", "2863532", "--keep", marks=[pytest.mark.accept, pytest.mark.released]),
+], indirect=["recipe_host"])
+def test_removed_replica_stops_a_primary_whose_disk_went_back(db, release, choice):
+    """With a release, only the controller and the status come from this program."""
+    with Placement(db.host, db.name, db.directory, release and releases.program(release)) as others:
+        others("create", "--partitions 1 --replicas 2 --strict --delay 1h --max-absent 100")
+        others("versions", "--compare on")
+        controller, a = db.start("controller"), join(others, "a", "0:0")
+        db.until(primaries)
+        b = join(others, "b", "0:0")
+        db.until(lambda status: status["settled"] and holders(status) == [["a", "b"]])
+        token = int((db.directory / "token").read_text())
+        assert [process.interrupt(LIMIT_S) for process in (controller, b)] == [0, 0]
+        others("remove-holder", f"b --partition 0 --fencing-token {token}")
+        assert a.interrupt(LIMIT_S) == 0
+
+        db.start("controller")
+        join(others, "a", f"{token}:10")
+        others.until(primaries)
+        join(others, "b", f"{token}:100")
+        waits(others, f"b has {token}:100, and the primary had {token}:10")
+        db.refuses("versions", "--compare off", "have yet to be compared")
+        (command,) = re.findall(f"`witan ([^`]* {choice} [^`]*)`", db.json("show")["problems"][0])
+        others.witan(*shlex.split(command))
+        status = others.complete("ab")
+        assert epochs(status) == [2] and not status["problems"]
+        kept = f"{token}:{100 if choice == '--keep' else 10}\n"
+        assert [(db.directory / name).read_text() for name in "ab"] == [kept, kept]
 
 
 def test_skipped_holder_is_given_up_only_by_name(db):

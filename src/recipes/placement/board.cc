@@ -33,7 +33,7 @@ bool are_holders_due(const Partition& partition, const std::optional<Holders>& h
 }
 
 bool needs_record_update(const Board::Entry& entry) {
-  return entry.next_owners != entry.owners || entry.owners_damaged || entry.holders_due ||
+  return entry.next_owners != entry.owners || entry.owners_damaged || entry.holders_due || entry.ceilings_due ||
          find_orphaned_order(entry) != nullptr;
 }
 
@@ -335,6 +335,7 @@ void Board::update_queues(PartitionId partition, const PartitionView& view, cons
   }
   entry.next_owners = owners_after(entry, view);
   entry.holders_due = are_holders_due(entry, view.holders);
+  entry.ceilings_due = entry.holders && view.comparison.ceilings != entry.ceilings;
 }
 
 // The throttled transitions wait in two levels: each member has a sorted queue, and ready_ has the first entry of each
@@ -442,7 +443,7 @@ void Board::add_records(client::Write& write, PartitionId partition, const Parti
     write.put(keys_.holders(partition), encode(*view.holders));
   }
   // The owners are written even if they are unchanged, because their new revision ends the step.
-  IdList owners{.ids = {}, .controller = controller_, .tracks_holders = true};
+  IdList owners{.ids = {}, .controller = controller_, .tracks_holders = true, .ceilings = view.comparison.ceilings};
   for (const MemberRef& member : entry.next_owners) owners.ids.push_back(member->id);
   write.put(keys_.owners(partition), encode(owners));
 }

@@ -73,6 +73,7 @@ class Board {
     std::optional<Instant> skips_at;                   // the end of that timeout
     Amounts counted_weights{};                         // in Member::used of each of `loads`
     bool holders_due = false;                          // the holders are to be stored
+    bool ceilings_due = false;                         // likewise
     bool dirty = false;
   };
 
@@ -115,6 +116,7 @@ class Board {
   void set_plan(const PlanJob& job, const Layout& layout);
   void plan_again() { plan_due_ = true; }
 
+  const Keys& keys() const { return keys_; }
   const Definition& definition() const { return definition_; }
   Revision definition_modified() const { return definition_modified_; }
   ParticipantTable& participants() { return participants_; }

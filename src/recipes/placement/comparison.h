@@ -1,4 +1,4 @@
-// The controller's comparison of the versions of a partition's data (rules P12 and P13). No I/O and no clock.
+// The controller's comparison of the versions of a partition's data (rules P12, P13 and P15). No I/O and no clock.
 //
 // The record of the holders says who *had* all acknowledged writes. A holder that registers again may have another
 // copy of its disk, so it counts as *confirmed* only after the primary has admitted it, or after it had the highest
@@ -9,15 +9,18 @@
 //   - Otherwise any holder may be the only one with all writes, so all holders must answer.
 //   - A timeout *skips* the holders that have not answered. A skipped holder is asked when it returns, and stops the
 //     partition if its data is newer than the data with which the partition has gone on.
+//   - Any other replica stops the partition if its version shows that a primary has lost writes (ceilings.h).
 //
 // The holders with the highest version become *eligible*: only they may *claim* the slot of the primary. The rules are
 // those of docs/reference/guarantees/placement.md.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "recipes/placement/ceilings.h"
 #include "recipes/placement/holders.h"
 #include "recipes/placement/participant_table.h"
 #include "recipes/placement/partition.h"
@@ -37,13 +40,20 @@ struct Comparison {
     Revision after = 0;  // Inquiry::after
   };
 
+  // Asks for a version that is read later than `after`. Returns null until the key has a version or an error.
+  const InquiryKey* ask(const Partition& partition, const MemberRef& member, Revision after);
+  // Asks a live member for a version to compare with the ceilings. Returns whether the member has answered.
+  bool ask_for_ceilings(const Partition& partition, const MemberRef& member);
+  bool has_ceilings() const { return ceilings && !ceilings->list.empty(); }
+
   State state = State::Done;
   std::vector<Question> questions;  // the inquiries that should exist, with or without their answers
   Members held_back;                // may have newer data than the primary, so they get no replica yet
-  std::string obstacle;             // the cause and the remedy of Waiting and Stopped
+  std::string obstacle;             // the cause of Waiting and Stopped
   // While Waiting: the holders that could be promoted, and whether the timeout may end the wait.
   std::vector<std::string> available;
   bool may_time_out = false;
+  std::optional<CeilingRecord> ceilings;  // as they should be stored, in one transaction with the holders
 };
 
 struct ComparisonInput {

@@ -1,4 +1,4 @@
-// The comparison of versions (rules P12 and P13), against a model of etcd.
+// The comparison of versions (rules P12, P13 and P15), against a model of etcd.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -25,6 +25,27 @@ class VersionsTest : public HoldersTest {
     return decode<Holders>(etcd_.find(kKeys.holders(0))->value).value().versions.value();
   }
   Revision token() const { return etcd_.find(kKeys.slot(0, "primary", 0))->create_revision; }
+  // Makes a the only holder, after a crash of b. Returns the token of a.
+  Revision leave_a_alone() {
+    begin(comparing(2), "ab");
+    crash("b");
+    EXPECT_TRUE(remove("b"));
+    return token();
+  }
+  void restart(const std::string& id, Version version) {
+    crash(id);
+    come_back(id, version);
+  }
+  void expect_stop_for(const std::string& id) {
+    run(seconds(10));
+    EXPECT_EQ(primary(), "");
+    EXPECT_THAT(at(id).hops, testing::IsEmpty());
+    EXPECT_TRUE(versions().is_skipped({id}));
+  }
+  void expect_copy_by(const std::string& id) {
+    EXPECT_EQ(primary(), "a");
+    EXPECT_EQ(at(id).count("replica"), 1);
+  }
 };
 
 TEST_F(VersionsTest, FailoverTakesTheHighestVersionAndWaitsForNoAbsentHolder) {
@@ -89,13 +110,107 @@ TEST_F(VersionsTest, SkippedHolderWithoutNewerDataCopies) {
   EXPECT_TRUE(versions().skipped.empty() && versions().timeouts == 1);
 }
 
-TEST_F(VersionsTest, RemovedReplicaCopiesWhateverItsVersion) {
+TEST_F(VersionsTest, RemovedReplicaCopiesWhileThePrimaryHasNotBeenDown) {
   begin(comparing(2), "ab");
   crash("b");
   ASSERT_TRUE(remove("b"));
   come_back("b", {token() + 1, 1});
   EXPECT_EQ(primary(), "a");
   EXPECT_EQ(told({"b"}).origin, Origin::Copy);
+}
+
+TEST_F(VersionsTest, RemovedReplicaRevealsAPrimaryWhoseDiskWentBack) {
+  const Revision first = leave_a_alone();
+  crash("a");
+  come_back("b", {first, 100});
+  come_back("a", {first, 10});
+  expect_stop_for("b");
+  EXPECT_THAT(at("a").hops, testing::IsEmpty());
+}
+
+TEST_F(VersionsTest, CeilingOutlastsPromotionsControllersAndAFullQuota) {
+  const Revision first = leave_a_alone();
+  crash("z");
+  restart("a", {});  // the copy is older than the first write
+  for (int i = 0; i < 45; ++i) {
+    ASSERT_EQ(primary(), "a");
+    restart("a", {token(), 1});
+  }
+  EXPECT_EQ(decode<IdList>(etcd_.find(kKeys.owners(0))->value).value().ceilings.value().list.size(), 9);
+  come_back("b", {-1, -1});  // unreadable until the quota is full
+  etcd_.set_writes(client::FakeEtcd::Writes::ReserveOnly);
+  at("b").version = {first, 1};
+  expect_stop_for("b");
+}
+
+TEST_F(VersionsTest, RemovedReplicaWaitsUntilItsVersionIsReadable) {
+  const Revision first = leave_a_alone();
+  restart("a", {first, 100});
+  come_back("b", {-1, -1});
+  run(seconds(10));
+  EXPECT_THAT(at("b").hops, testing::IsEmpty());
+  at("b").version = {first, 100};
+  run(seconds(2));
+  expect_copy_by("b");
+}
+
+TEST_F(VersionsTest, ParticipantThatWasNoHolderIsAskedBeforeItCopies) {
+  const Revision first = leave_a_alone();
+  restart("a", {first, 10});
+  prefer("ac");
+  come_back("c", {-1, -1});
+  expect_copy_by("c");
+  restart("c", {first, 11});
+  expect_stop_for("c");
+}
+
+TEST_F(VersionsTest, UnacknowledgedWriteOfAnEarlierPrimaryStopsNothing) {
+  begin(comparing(2), "ba");
+  const Revision first = token();
+  at("a").version = {first, 7};
+  crash("b");
+  run();
+  set_.reset();
+  ASSERT_TRUE(remove("b"));
+  restart("a", {first, 7});
+  come_back("b", {first, 8});
+  expect_copy_by("b");
+}
+
+TEST_F(VersionsTest, PrimaryThatStillStepsDownSetsNoCeiling) {
+  const Revision first = leave_a_alone();
+  at("a").version = {first, 10};
+  at("a").slow = "replica";
+  etcd_.end_lease(at("a").session.lease());
+  run(seconds(10));
+  ASSERT_EQ(versions().promoted, (Version{first, 10}));
+  at("a").version = {first, 11};
+  at("a").catch_up();
+  come_back("b", {first, 11});
+  expect_copy_by("b");
+}
+
+TEST_F(VersionsTest, NewerDiskThatReturnsBeforeAWriteRaisesTheCeiling) {
+  const Revision first = leave_a_alone();
+  restart("a", {first, 10});
+  restart("a", {first, 101});
+  come_back("b", {first, 100});
+  expect_copy_by("b");
+}
+
+TEST_F(VersionsTest, RestoredRecordsStopForWritesOfALaterPrimary) {
+  const Revision first = leave_a_alone();
+  run();
+  const std::string owners = etcd_.find(kKeys.owners(0))->value;
+  const std::string holders = etcd_.find(kKeys.holders(0))->value;
+  restart("a", {first, 10});
+  const Revision second = token();
+  for (const char* id : {"z", "a"}) crash(id);
+  etcd_.put(kKeys.owners(0), owners);
+  etcd_.put(kKeys.holders(0), holders);
+  come_back("a", {first, 10});
+  come_back("b", {second, 1});
+  expect_stop_for("b");
 }
 
 TEST_F(VersionsTest, OnlyHolderMustHaveTheVersionOfTheLastPromotion) {

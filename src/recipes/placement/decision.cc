@@ -339,8 +339,9 @@ class Decision {
       if (!is_free(i) || !has_replica(i) || model_.is_bounded(each.state)) continue;
       if (model_.serves(each.state) && !(roles_filled && may_stop_serving(i))) continue;
       const size_t lasting = count([&](size_t j) { return j != i && is_up(j) && is_usable(j); });
-      // A former holder may have writes that the partition has lost.
-      const bool deletes_data = !each.position && !each.former && (lasting >= replicas_ || planted(Bug::DropBeforeAdd));
+      // A former holder, or a replica that is held back, may have writes that the partition has lost.
+      const bool is_kept = each.position || each.former || each.held_back;
+      const bool deletes_data = !is_kept && (lasting >= replicas_ || planted(Bug::DropBeforeAdd));
       // The primary must first remove the holder from the record. A later decision then drops the replica.
       if (deletes_data && is_strict() && each.holder) {
         retire(*each.holder);

@@ -74,4 +74,29 @@ void write_version_record(wire::JsonWriter& out, const VersionRecord& record) {
   out.close(']').close('}');
 }
 
+CeilingRecord read_ceilings(const wire::Json& in) {
+  CeilingRecord record{.epoch = read_number(in["epoch"]), .compared = read_number(in["compared"])};
+  for (const wire::Json& each : in["list"].items()) {
+    record.list.push_back({read_number(each["since"]), read_number(each["until"]), read_version(each["version"])});
+    for (const wire::Json& witness : each["witnesses"].items()) {
+      record.list.back().witnesses.push_back({witness["id"].text(), witness["storage"].text()});
+    }
+  }
+  return record;
+}
+
+void write_ceilings(wire::JsonWriter& out, const CeilingRecord& record) {
+  out.key("ceilings").open('{').field("epoch", record.epoch).field("compared", record.compared).key("list").open('[');
+  for (const Ceiling& each : record.list) {
+    out.open('{').field("since", each.since).field("until", each.until);
+    write_version(out, "version", each.version);
+    out.key("witnesses").open('[');
+    for (const Holder& witness : each.witnesses) {
+      out.open('{').field("id", witness.id).optional("storage", witness.storage).close('}');
+    }
+    out.close(']').close('}');
+  }
+  out.close(']').close('}');
+}
+
 }  // namespace witan::placement

@@ -168,7 +168,10 @@ void Participant::on_registered(const Result<client::Place>& place) {
       handlers_.replicas,
       [this](const Result<>& progress) { progress ? reconcile_.schedule() : abort(progress.error()); });
   if (handlers_.read_version) {
-    answers_.emplace(api_, keys_, VersionAnswers::Registration{replicas_->incarnation(), place_.lease},
+    const auto is_active = [this](PartitionId partition) {
+      return std::ranges::any_of(all_replicas(), [&](const Replicas* each) { return each->is_active(partition); });
+    };
+    answers_.emplace(api_, keys_, VersionAnswers::Registration{replicas_->incarnation(), place_.lease, is_active},
                      definition_->partitions, handlers_.read_version);
   }
   handlers_.on_notice(fmt::format("{} has joined {}", options_.id, keys_.name()));

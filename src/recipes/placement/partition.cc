@@ -80,6 +80,7 @@ Result<> apply_owners(Partition& partition, const client::Event& change, Partici
   const IdList list = TRY(decode<IdList>(change.kv.value));
   partition.owners = members_of(list, participants);
   partition.tracks_holders = list.tracks_holders;
+  partition.ceilings = list.ceilings;
   partition.owners_damaged = false;
   return {};
 }

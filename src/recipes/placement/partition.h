@@ -87,9 +87,10 @@ struct Partition {
   // replicas back after an absence, even in a frozen placement.
   Members owners;
   Revision owners_modified = 0;
-  bool owners_damaged = false;     // the key is deleted, unreadable or outdated, and must be written again
-  bool tracks_holders = false;     // IdList::tracks_holders of the owners
-  std::optional<Holders> holders;  // the last readable value
+  bool owners_damaged = false;            // the key is deleted, unreadable or outdated, and must be written again
+  bool tracks_holders = false;            // IdList::tracks_holders of the owners
+  std::optional<CeilingRecord> ceilings;  // IdList::ceilings of the owners
+  std::optional<Holders> holders;         // the last readable value
   Revision holders_modified = 0;
   bool holders_damaged = false;  // the key is deleted or unreadable, and must be written again
   Members preference;

@@ -61,6 +61,7 @@ class PartitionViewBuilder {
     }
     if (model_.promotes_holders() && !candidate.holder) check_promotion(*member, candidate);
     if (view_.holders && view_.holders->versions) apply_comparison(member, candidate);
+    if (view_.comparison.has_ceilings()) ask_before_copy(member, candidate);
     view_.input.candidates.push_back(candidate);
     view_.members.push_back(member);
   }
@@ -96,6 +97,23 @@ class PartitionViewBuilder {
     // A barred replica cannot carry out a pending promotion. `stuck` makes decide() withdraw that order.
     const bool claims = candidate.heading() == 0 && candidate.state != 0 && partition_.slots.empty();
     if (claims && candidate.barred && !candidate.failed) candidate.stuck = true;
+  }
+
+  // Holds a new replica back until the comparison has seen its version, because the participant may have data from an
+  // earlier time (ceilings.h). An error counts as an answer, because most such participants have nothing to read.
+  void ask_before_copy(const MemberRef& member, Candidate& candidate) {
+    if (candidate.holder || partition_.replica_of(*member) != nullptr) return;
+    const bool has_answered = view_.comparison.ask_for_ceilings(partition_, member);
+    if (!has_answered) candidate.held_back = true;
+  }
+
+  // Keeps the answers of all spare participants, because the choice of a stand-in changes with the loads. Otherwise the
+  // partition could ask the same participants in turn.
+  void keep_answers_of_spares() {
+    for (const InquiryKey& key : partition_.inquiries) {
+      if (key.member->is_usable() && !is_candidate(key.member))
+        view_.comparison.ask_for_ceilings(partition_, key.member);
+    }
   }
 
   // Checks the pending promotion of a replica that is no holder. Such a promotion is valid only if it begins the next
@@ -147,6 +165,7 @@ class PartitionViewBuilder {
     // All replicas are absent, and the data with them. An empty stand-in must not start while they may still return
     // within Definition::delay. A strict placement needs no such rule, because it waits for its holders anyway.
     if (definition_.replicas > 1 && view_.members.empty() && !definition_.is_strict()) return;
+    if (view_.comparison.has_ceilings() && shortage(definition_, view_.input) > 0) keep_answers_of_spares();
     for (size_t missing = shortage(definition_, view_.input); missing > 0; --missing) {
       if (const MemberRef stand_in = find_stand_in()) add_candidate(stand_in);
     }

@@ -142,7 +142,7 @@ Result<> read(const wire::Json& in, Report& out) {
 }
 
 Result<> read(const wire::Json& in, Inquiry& out) {
-  out = {.after = read_number(in["after"]), .error = shortened(in["error"].text())};
+  out = {.after = read_number(in["after"]), .error = shortened(in["error"].text()), .active = in["active"].flag()};
   if (in["version"]) out.version = read_version(in["version"]);
   return {};
 }
@@ -156,6 +156,7 @@ Result<> read(const wire::Json& in, IdList& out) {
   out.ids = in["ids"].texts();
   out.controller = read_number(in["controller"]);
   out.tracks_holders = in["tracks_holders"].flag();
+  if (in["ceilings"]) out.ceilings = read_ceilings(in["ceilings"]);
   return check(out);
 }
 
@@ -269,6 +270,8 @@ Result<> check(const IdList& list) {
     TRY(check_id(id));
     if (std::ranges::count(list.ids, id) > 1) return fail(Code::Invalid, fmt::format("the list has {} twice", id));
   }
+  if (!list.ceilings) return {};
+  for (const Holder& each : list.ceilings->witnesses()) TRY(check_holder(each));
   return {};
 }
 
@@ -339,7 +342,7 @@ std::string encode(const Report& report) {
 
 std::string encode(const Inquiry& inquiry) {
   wire::JsonWriter out = begin_record();
-  out.field("after", inquiry.after).optional("error", inquiry.error);
+  out.field("after", inquiry.after).optional("error", inquiry.error).optional("active", inquiry.active);
   if (inquiry.version) write_version(out, "version", *inquiry.version);
   return out.close('}').take();
 }
@@ -353,6 +356,7 @@ std::string encode(const WeightRecord& record) {
 std::string encode(const IdList& list) {
   wire::JsonWriter out = begin_record();
   out.field("ids", list.ids).optional("controller", list.controller).optional("tracks_holders", list.tracks_holders);
+  if (list.ceilings) write_ceilings(out, *list.ceilings);
   return out.close('}').take();
 }
 

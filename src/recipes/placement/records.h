@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "foundation/base/time.h"
+#include "recipes/placement/ceilings.h"
 #include "recipes/placement/holders.h"
 #include "recipes/placement/keys.h"
 #include "recipes/placement/model.h"
@@ -117,6 +118,7 @@ struct Inquiry {
   Revision after = 0;  // the version is read later than this revision
   std::optional<Version> version{};
   std::string error{};  // in place of the version; the participant keeps trying
+  bool active = false;  // the replica was not offline at the read, so a former primary may still have been writing
 
   friend bool operator==(const Inquiry&, const Inquiry&) = default;
 };
@@ -130,8 +132,9 @@ struct WeightRecord {
 // The owners of a partition, or its preference list.
 struct IdList {
   std::vector<std::string> ids;
-  Revision controller = 0;      // of owners: the create revision of the writer's key in the election
-  bool tracks_holders = false;  // of owners: the writer has brought the partition's holders up to date
+  Revision controller = 0;                  // of owners: the create revision of the writer's key in the election
+  bool tracks_holders = false;              // of owners: the writer has brought the partition's holders up to date
+  std::optional<CeilingRecord> ceilings{};  // of owners, in a placement that compares versions
 
   friend bool operator==(const IdList&, const IdList&) = default;
 };

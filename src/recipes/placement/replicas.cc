@@ -376,6 +376,11 @@ bool Replicas::runs_handler(PartitionId partition) const {
   return found != replicas_.end() && found->second.running;
 }
 
+bool Replicas::is_active(PartitionId partition) const {
+  const auto found = replicas_.find(partition);
+  return found != replicas_.end() && !is_offline(found->second);
+}
+
 void Replicas::finish(PartitionId partition, const Result<>& outcome) {
   Replica& replica = replicas_.at(partition);
   CHECK(replica.running.has_value(), "a handler has returned twice");

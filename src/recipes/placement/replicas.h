@@ -103,6 +103,8 @@ class Replicas {
   ~Replicas();
 
   bool runs_handler(PartitionId partition) const;
+  // Whether the partition has a replica here that is not offline.
+  bool is_active(PartitionId partition) const;
   // The handler has returned. Requires runs_handler().
   void finish(PartitionId partition, const Result<>& outcome);
   // Ends a role, so that its replica steps down. Ignores a role that has ended.

@@ -15,7 +15,7 @@ constexpr Duration kVersionReview = seconds(1);
 VersionAnswers::VersionAnswers(client::Api& api, const Keys& keys, Registration self, int64_t partitions,
                                VersionReader& reader)
     : api_(api), keys_(keys), self_(std::move(self.incarnation)), lease_(self.lease), partitions_(partitions),
-      reader_(reader), batcher_(api), review_(api.loop()),
+      reader_(reader), is_active_(std::move(self.is_active)), batcher_(api), review_(api.loop()),
       inquiries_(api, keys.inquiries(self_), client::prefix_end(keys.inquiries(self_)),
                  [this](const client::CacheUpdate& update) {
                    for (const client::TableChange& change : update.changes) on_change(change);
@@ -44,20 +44,22 @@ void VersionAnswers::start_reads() {
       continue;
     }
     deadlines_.emplace(partition, api_.loop().now() + kVersionPatience);
-    reader_(partition, guard_.wrap([this, partition, after = open_.at(partition).stored.after](
-                                       const Result<Version>& version) { on_read(partition, after, version); }));
+    const Inquiry begun{.after = open_.at(partition).stored.after, .active = is_active_(partition)};
+    reader_(partition, guard_.wrap([this, partition, begun](const Result<Version>& version) {
+      on_read(partition, begun, version);
+    }));
   }
   if (open_.empty() || is_review_due_) return;
   is_review_due_ = true;
   review_.start(kVersionReview, [this] { review(); });
 }
 
-void VersionAnswers::on_read(PartitionId partition, Revision after, const Result<Version>& version) {
+void VersionAnswers::on_read(PartitionId partition, const Inquiry& begun, const Result<Version>& version) {
   deadlines_.erase(partition);
   overdue_.erase(partition);
   if (const auto found = open_.find(partition); found != open_.end()) {
-    if (found->second.stored.after == after) {
-      answer(partition, version);
+    if (found->second.stored.after == begun.after) {
+      answer(partition, version, begun.active);
     } else {
       due_.insert(partition);
     }
@@ -65,7 +67,7 @@ void VersionAnswers::on_read(PartitionId partition, Revision after, const Result
   start_reads();
 }
 
-void VersionAnswers::answer(PartitionId partition, const Result<Version>& version) {
+void VersionAnswers::answer(PartitionId partition, const Result<Version>& version, bool was_active) {
   const Open& open = open_.at(partition);
   Inquiry next{.after = open.stored.after};
   if (!version) {
@@ -74,6 +76,7 @@ void VersionAnswers::answer(PartitionId partition, const Result<Version>& versio
     next.error = "the version " + version_text(*version) + " has a negative number";
   } else {
     next.version = *version;
+    next.active = was_active;
   }
   if (next == open.stored) return;
   const std::string key = keys_.inquiry(self_, partition);

@@ -30,6 +30,7 @@ class VersionAnswers {
   struct Registration {
     Incarnation incarnation;
     LeaseId lease = 0;
+    Function<bool(PartitionId)> is_active;  // for Inquiry::active; includes the replicas of earlier registrations
   };
   // `api`, `keys` and `reader` must outlive this object. Ignores the inquiries for partitions from `partitions` on.
   VersionAnswers(client::Api& api, const Keys& keys, Registration self, int64_t partitions, VersionReader& reader);
@@ -44,9 +45,9 @@ class VersionAnswers {
   void on_change(const client::TableChange& change);
   // Starts the reads of due_, as far as the limits allow.
   void start_reads();
-  // `after` is that of the inquiry at the start of the read.
-  void on_read(PartitionId partition, Revision after, const Result<Version>& version);
-  void answer(PartitionId partition, const Result<Version>& version);
+  // `begun` has `after` and `active` as they were at the start of the read.
+  void on_read(PartitionId partition, const Inquiry& begun, const Result<Version>& version);
+  void answer(PartitionId partition, const Result<Version>& version, bool was_active = false);
   // Runs while inquiries are open: finds the overdue reads, and repeats the reads and writes that have failed.
   void review();
 
@@ -56,6 +57,7 @@ class VersionAnswers {
   const LeaseId lease_;
   const int64_t partitions_;
   VersionReader& reader_;
+  Function<bool(PartitionId)> is_active_;
   std::map<PartitionId, Open> open_;
   std::set<PartitionId> due_;                 // need a read
   std::map<PartitionId, Instant> deadlines_;  // of the running reads that are not overdue

@@ -1,4 +1,5 @@
 // `witan placement create`, `ensure`, `set`, `delete`, `enable` and `reset`.
+#include <algorithm>
 #include <cstdint>
 #include <cstdio>
 #include <optional>
@@ -74,13 +75,13 @@ Result<> with_force_advice(Result<> result, bool force) {
   return result;
 }
 
-// Makes the changes of `set` one by one, and stops at the first error.
+// Checks all flags of `set`. Then makes the changes one by one, and stops at the first error.
 class PlacementSetter {
  public:
   PlacementSetter(const Client& client, const Arguments& arguments)
       : name_(arguments.text("NAME")), placement_(client, name_), force_(arguments.has("--force")) {}
 
-  // Changes nothing if a flag does not fit the stored spec.
+  // Changes nothing if a flag does not fit the stored placement.
   Result<> run(const SpecFlags& flags, const std::vector<PreferFlag>& preferences, const LossFlags& losses) {
     settings_ = TRY(placement_.settings());
     TRY(flags.check_change(settings_));
@@ -89,6 +90,14 @@ class PlacementSetter {
       if (each.partition < partitions) continue;
       return fail(Code::Invalid,
                   fmt::format("--prefer {}: the partitions are 0 to {}", each.partition, partitions - 1));
+    }
+    // A single change checks itself.
+    const size_t changes =
+        preferences.size() + (flags.empty() ? 0 : 1) + (losses.participants ? 1 : 0) + (losses.data ? 1 : 0);
+    if (changes > 1) {
+      const DataStatus status = TRY(placement_.data_status());
+      if (!force_) TRY(with_force_advice(check_preferred_ids(status.placement, preferences), force_));
+      if (losses.data) TRY(check_data_loss(status, losses.partition));
     }
     if (!flags.empty()) {
       const auto change = [&](PlacementSettings& settings) {
@@ -115,6 +124,30 @@ class PlacementSetter {
   }
 
  private:
+  Result<> check_preferred_ids(const PlacementStatus& status, const std::vector<PreferFlag>& preferences) const {
+    const auto is_known = [&](const std::string& id) {
+      return std::ranges::any_of(status.participants, [&](const auto& each) { return each.info.id == id; });
+    };
+    for (const PreferFlag& each : preferences) {
+      const auto unknown = std::ranges::find_if_not(each.ids, is_known);
+      if (unknown == each.ids.end()) continue;
+      return fail(Code::Refused, "nothing was changed, because " +
+                                     placement::no_such_participant(placement::Keys(name_), *unknown).message);
+    }
+    return {};
+  }
+
+  static Result<> check_data_loss(const DataStatus& status, std::optional<int> partition) {
+    if (!status.durability.strict) {
+      return fail(Code::Refused, "nothing was changed, because the placement is not strict: omit --accept-data-loss");
+    }
+    if (!partition) return {};
+    const auto number = static_cast<size_t>(*partition);
+    if (number < status.partitions.size() && !status.partitions[number].waiting.empty()) return {};
+    return fail(Code::Refused,
+                fmt::format("nothing was changed, because partition {} does not wait for a holder", number));
+  }
+
   // Carries out --accept-loss.
   Result<> give_up_participants() {
     given_up_ = TRY(placement_.accept_loss());

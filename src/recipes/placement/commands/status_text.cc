@@ -344,7 +344,7 @@ std::string no_controller_advice(std::string_view name, const PlacementSpec& spe
 
 std::string frozen_advice(std::string_view name, const PlacementSpec& spec, std::string_view reason) {
   return fmt::format(
-      "{}; `witan placement set {} {}", printable(reason), one_line_of(name),
+      "{}; `witan placement set {} {}", printable(reason), shell_word(std::string(name)),
       spec.maintenance ? "--maintenance off` ends the maintenance" : "--accept-loss` gives up the absent participants");
 }
 

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "client/library/access.h"
 #include "recipes/placement/library/conversions.h"
@@ -87,6 +88,19 @@ Result<size_t> send_resets(Engine& engine, const client::TxnRequest& all, size_t
   const size_t middle = begin + (end - begin) / 2;
   const size_t first = TRY(send_resets(engine, all, begin, middle));
   return first + TRY(send_resets(engine, all, middle, end));
+}
+
+// Returns those of the partitions that wait for a holder now, or have stopped.
+Result<std::vector<placement::PartitionId>> still_waiting(const std::shared_ptr<Engine>& engine,
+                                                          const placement::Keys& keys,
+                                                          std::vector<placement::PartitionId> partitions) {
+  if (partitions.empty()) return partitions;
+  const std::unique_ptr<PlacementSurvey> survey = TRY(PlacementSurvey::take(engine, keys));
+  std::erase_if(partitions, [&](placement::PartitionId each) {
+    return each >= survey->board().partitions().size() ||
+           !placement::loss_acceptance(survey->board(), keys, each, survey->revision());
+  });
+  return partitions;
 }
 
 }  // namespace
@@ -265,12 +279,24 @@ Result<std::vector<int>> Placement::accept_data_loss(std::optional<int> partitio
                                            keys.name()));
   }
   std::vector<int> accepted;
+  std::vector<placement::PartitionId> changed;  // since the survey
   for (placement::PartitionId each = 0; each < definition.partitions; ++each) {
     if (partition && std::cmp_not_equal(each, *partition)) continue;
     const auto request = placement::loss_acceptance(survey->board(), keys, each, survey->revision());
     if (!request) continue;
     const client::TxnResponse response = TRY(run_placement_txn(*engine_, *request));
-    if (response.succeeded) accepted.push_back(static_cast<int>(each));
+    if (response.succeeded) {
+      accepted.push_back(static_cast<int>(each));
+    } else {
+      changed.push_back(each);
+    }
+  }
+  // The acceptance is not repeated, because the change may have revealed data that the operator has not seen.
+  const std::vector<placement::PartitionId> left = TRY(library::still_waiting(engine_, keys, std::move(changed)));
+  if (!left.empty()) {
+    return fail(Code::Refused, fmt::format("the partitions [{}] have changed meanwhile and still wait, so the loss was "
+                                           "accepted only in [{}]: check the status, and try again",
+                                           fmt::join(left, ", "), fmt::join(accepted, ", ")));
   }
   if (partition && accepted.empty()) {
     return fail(Code::Refused,

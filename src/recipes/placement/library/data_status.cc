@@ -1,10 +1,12 @@
 #include "recipes/placement/library/data_status.h"
 
+#include <algorithm>
 #include <vector>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "foundation/base/shell_word.h"
 #include "recipes/placement/library/conversions.h"
 #include "recipes/placement/loss.h"
 #include "recipes/placement/tracking.h"
@@ -25,22 +27,46 @@ placement::LocatedHolder locate_holder(const placement::Board& board, const plac
   return located;
 }
 
+// The command that makes a strict partition go on without the data for which the partition waits or has stopped.
+std::string loss_command(const placement::Board& board, placement::PartitionId partition) {
+  return fmt::format("`witan placement set {} --accept-data-loss {}`", shell_word(board.keys().name()), partition);
+}
+
+// The operator's two choices for a stopped partition.
+std::string stop_remedy(const placement::Board& board, placement::PartitionId partition,
+                        const placement::VersionRecord& record) {
+  const std::string& id = std::ranges::max_element(record.skipped, {}, &placement::SkippedHolder::newer)->holder.id;
+  return fmt::format(
+      "save the data of both, and then keep the data of {} (`witan placement versions {} --keep {}`), or accept its "
+      "loss ({})",
+      id, shell_word(board.keys().name()), shell_word(fmt::format("{}={}", partition, id)),
+      loss_command(board, partition));
+}
+
 // Returns the empty text for a partition that does not wait.
-std::string waiting_text(const placement::Board& board, const placement::Partition& partition,
+std::string waiting_text(const placement::Board& board, placement::PartitionId partition,
                          const placement::PartitionView& view) {
   const std::optional<placement::Holders>& holders = view.holders;
-  if (!view.comparison.obstacle.empty() || !waits_for_holders(board, partition, view)) return view.comparison.obstacle;
-  if (!holders) return "the record of its holders is missing or unreadable: put the value back, or accept the loss";
+  const std::string& obstacle = view.comparison.obstacle;
+  if (view.comparison.state == placement::Comparison::State::Stopped) {
+    return fmt::format("{}: {}", obstacle, stop_remedy(board, partition, *holders->versions));
+  }
+  if (!waits_for_holders(board, board.partitions()[partition], view)) return {};
+  const std::string accept = fmt::format("accept the loss of data ({})", loss_command(board, partition));
+  if (!obstacle.empty()) {
+    return fmt::format("{}: start the missing holders, repair and restart the others, or {}", obstacle, accept);
+  }
+  if (!holders) return "the record of its holders is missing or unreadable: put the value back, or " + accept;
   std::vector<std::string> causes;
   causes.reserve(holders->current.size());
   for (const placement::Holder& holder : holders->current) {
     causes.push_back(fmt::format("{} {}", holder.id, hindrance_of(holder, board.participants(), board.definition())));
   }
   return fmt::format("no holder can serve ({}): bring a holder back, or {}", fmt::join(causes, ", "),
-                     board.definition().is_strict() ? "accept the loss of data" : "wait for the end of the delay");
+                     board.definition().is_strict() ? accept : "wait for the end of the delay");
 }
 
-std::string skipped_text(const placement::PartitionView& view) {
+std::string skipped_text(const placement::Board& board, const placement::PartitionView& view) {
   if (!view.holders || !view.holders->versions) return {};
   std::vector<std::string> ids;
   for (const placement::SkippedHolder& each : view.holders->versions->skipped) {
@@ -48,9 +74,9 @@ std::string skipped_text(const placement::PartitionView& view) {
   }
   if (ids.empty()) return {};
   return fmt::format(
-      "{}, so acknowledged writes may be missing: bring the holders back, or give them up (`witan placement versions "
-      "--give-up`)",
-      fmt::join(ids, ", "));
+      "{}, so acknowledged writes may be missing: bring the holders back, or give each up (`witan placement versions "
+      "{} --give-up {}`)",
+      fmt::join(ids, ", "), shell_word(board.keys().name()), shell_word(ids.front()));
 }
 
 // One kind of problem, over all partitions.
@@ -78,7 +104,7 @@ DataStatus::Partition partition_data_status(const placement::Board& board, place
   std::vector<placement::LocatedHolder> located;
   located.reserve(record.current.size());
   for (const placement::Holder& holder : record.current) located.push_back(locate_holder(board, entry, holder));
-  return {.data = partition_data(record, located), .waiting = waiting_text(board, entry, view)};
+  return {.data = partition_data(record, located), .waiting = waiting_text(board, partition, view)};
 }
 
 DataSummary summarize_data(const placement::Board& board) {
@@ -90,8 +116,8 @@ DataSummary summarize_data(const placement::Board& board) {
   for (placement::PartitionId partition = 0; partition < board.partitions().size(); ++partition) {
     const placement::Board::Entry& entry = board.partitions()[partition];
     const placement::PartitionView view = board.view_of(entry);
-    waiting.add(partition, waiting_text(board, entry, view));
-    skipping.add(partition, skipped_text(view));
+    waiting.add(partition, waiting_text(board, partition, view));
+    skipping.add(partition, skipped_text(board, view));
     std::string error;
     for (const placement::InquiryKey& key : entry.inquiries) {
       if (!key.inquiry.error.empty()) error = key.member->id + ": " + key.inquiry.error;

@@ -32,17 +32,6 @@ Result<> DataVersions::enable(std::optional<std::chrono::nanoseconds> timeout) c
 
 Result<> DataVersions::disable() const {
   const auto access = TRY(library::PlacementAccess::of(placement_));
-  const auto survey = TRY(access.survey());
-  const placement::Board& board = survey->board();
-  for (size_t partition = 0; partition < board.partitions().size(); ++partition) {
-    const placement::PartitionView view = board.view_of(board.partitions()[partition]);
-    if (!view.holders || !view.holders->versions) continue;
-    if (view.comparison.state == placement::Comparison::State::Done && view.holders->versions->skipped.empty())
-      continue;
-    return fail(Code::Refused, fmt::format("nothing was changed, because the holders of partition {} have yet to be "
-                                           "compared: bring them back, or give them up",
-                                           partition));
-  }
   return change_extensions(access, [](placement::Extensions& extensions) {
     extensions.compares_versions = false;
     extensions.holder_timeout = {};

@@ -7,6 +7,25 @@
 #include "recipes/placement/library/conversions.h"
 
 namespace witan::library {
+namespace {
+
+// Errors: Refused while only the comparison of versions keeps a holder's data from being overwritten.
+Result<> check_all_compared(const PlacementAccess& access) {
+  const auto survey = TRY(access.survey());
+  const placement::Board& board = survey->board();
+  for (size_t partition = 0; partition < board.partitions().size(); ++partition) {
+    const placement::PartitionView view = board.view_of(board.partitions()[partition]);
+    if (!view.holders || !view.holders->versions) continue;
+    if (view.comparison.state == placement::Comparison::State::Done && view.holders->versions->skipped.empty())
+      continue;
+    return fail(Code::Refused, fmt::format("nothing was changed, because the holders of partition {} have yet to be "
+                                           "compared: bring them back, or give them up",
+                                           partition));
+  }
+  return {};
+}
+
+}  // namespace
 
 Result<PlacementAccess> PlacementAccess::of(const Placement& placement) {
   placement::Keys checked = TRY(placement_keys(placement.name_));
@@ -40,6 +59,13 @@ Result<> change_extensions(const PlacementAccess& access, const std::function<vo
       request.compare.push_back(
           client::Compare::create_revision(prefix, client::CompareResult::Less, stored.read_at + 1));
       request.compare.back().range_end = client::prefix_end(prefix);
+    }
+    if (stored.definition.extensions.compares_versions && !next.extensions.compares_versions) {
+      TRY(check_all_compared(access));
+      // No partition may have skipped a holder, or have stopped, since that check.
+      request.compare.push_back(
+          client::Compare::mod_revision(keys.holders(), client::CompareResult::Less, stored.read_at + 1));
+      request.compare.back().range_end = client::prefix_end(keys.holders());
     }
     if (TRY(run_placement_txn(*access.engine, request)).succeeded) return {};
   }

@@ -24,7 +24,8 @@ struct PlacementAccess {
 Result<> check_programs(const PlacementAccess& access, const placement::Extensions& present,
                         const placement::Extensions& next);
 
-// Stores the definition with the result of `change`; again if someone else was faster. Errors: Invalid; as above.
+// Stores the definition with the result of `change`; again if someone else was faster. Errors: Invalid; as above;
+// Refused if the change switches the comparison off while a partition waits or has skipped holders.
 Result<> change_extensions(const PlacementAccess& access, const std::function<void(placement::Extensions&)>& change);
 
 }  // namespace witan::library

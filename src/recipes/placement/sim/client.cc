@@ -1,8 +1,11 @@
 // PlacementClient: a process that runs one program of a placement after the other. The programs crash or stop in order.
 // The first two processes of a world run controllers, unless only the participants stand for election. The first one
 // also runs the operator.
+#include <algorithm>
+#include <iterator>
 #include <memory>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
@@ -12,6 +15,7 @@
 #include "recipes/placement/sim/operator.h"
 #include "recipes/placement/sim/programs.h"
 #include "recipes/placement/sim/recorded.h"
+#include "recipes/placement/sim/shards.h"
 #include "simulation/sim/workload.h"
 
 namespace witan::sim {
@@ -66,7 +70,8 @@ class PlacementClient final : public Workload {
     const bool lost_power = participates_ && power_failures_ != recorded_.power_failures && !recorded_.calm;
     power_failures_ = recorded_.power_failures;
     if (gets_old_disks() && program_ && rng_.chance(1, 10)) old_disk_ = recorded_.disks.at(name_);
-    if (program_ && (lost_power || (disturbs && rng_.chance(1, 2)))) {
+    const bool fails_alone = draw_crash_of_only_holder();
+    if (program_ && (lost_power || fails_alone || (disturbs && rng_.chance(1, 2)))) {
       crash();
     } else if (program_ && program_->has_ended()) {
       end_program();
@@ -99,11 +104,21 @@ class PlacementClient final : public Workload {
 
   bool gets_old_disks() const { return position_ == 2 && recorded_.parameters.old_disks > 0 && !recorded_.calm; }
 
+  // A primary is the only holder just until the removed replica has copied again, which random crashes rarely hit.
+  bool draw_crash_of_only_holder() {
+    if (!gets_old_disks() || !recorded_.parameters.old_disk_can_be_alone || !recorded_.shards.contains(name_))
+      return false;
+    const bool has_removed = recorded_.shards.at(name_)->take_removal();
+    return has_removed && !old_disk_.identity.empty();
+  }
+
   // The fencing tokens stay. The primaries of this world write long after the end of their roles, and no placement can
   // stop such a write at a disk that has forgotten the later primary.
   void put_back_old_copy(ShardDisk& disk) {
     ++recorded_.counts["fault: placement disk from an older copy"];
     for (auto& [partition, file] : disk.files) {
+      std::set<uint64_t>& erased = recorded_.data[partition].rolled_back;
+      std::ranges::set_difference(file.writes, old_disk_.files[partition].writes, std::inserter(erased, erased.end()));
       file.writes = old_disk_.files[partition].writes;
       file.version = old_disk_.files[partition].version;
     }

@@ -165,6 +165,8 @@ void PlacementOperator::accept_losses(const Snapshot& keys, placement::Revision 
     if (!is_impatient && !needs_operator(view)) continue;
     if (view.comparison.state == placement::Comparison::State::Stopped) {
       ++recorded_.counts["path: placement stopped for newer data"];
+      if (recorded_.parameters.old_disk_can_be_alone) ++recorded_.counts["path: placement stopped for an old disk"];
+      recorded_.data[partition].has_stopped = true;
       auto other_choice = return_to_holder(board, recorded_.keys, partition, any_id());
       if (other_choice) request = std::move(other_choice);
     }

@@ -49,6 +49,13 @@ void draw_extensions(PlacementParameters& parameters, Rng rng) {
     extensions.holder_timeout = milliseconds(rng.chance(1, 2) ? 0 : rng.between(100, 3000));
     parameters.old_disks = rng.chance(1, 4) ? 0 : 70;
     parameters.power_failures = rng.below(8);
+    // A timeout would excuse the losses that these worlds look for.
+    parameters.old_disk_can_be_alone =
+        parameters.old_disks > 0 && extensions.holder_timeout == milliseconds::zero() && rng.fork("alone").chance(1, 2);
+    if (parameters.old_disk_can_be_alone) {
+      parameters.lost_messages += 10;  // each one removes a holder
+      parameters.power_failures /= 4;  // leaves time for writes
+    }
     draw_replicas(parameters, parameters.definition, rng);
   }
   if (!rng.chance(1, 3)) return;
@@ -64,6 +71,12 @@ void draw_replicas(const PlacementParameters& parameters, placement::Definition&
   definition.min_replicas = rng.chance(2, 3) ? 0 : rng.between(1, definition.replicas);
   if (definition.is_strict()) definition.min_holders = rng.between(1, std::min<int64_t>(definition.replicas, 2));
   if (parameters.old_disks == 0) return;
+  if (parameters.old_disk_can_be_alone) {
+    definition.min_holders = 1;
+    definition.replicas = 2;
+    definition.min_replicas = 0;
+    return;
+  }
   // Only one participant gets old disks, so each write is also on a disk that stays whole.
   definition.min_holders = 2;
   definition.replicas = std::max<int64_t>(definition.replicas, 2);

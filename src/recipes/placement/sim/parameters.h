@@ -16,6 +16,7 @@ struct PlacementParameters {
   int64_t most_weight = 1;
   Duration handler_time{};  // the longest, unless the handler hangs
   bool has_rogue = false;
+  bool old_disk_can_be_alone = false;  // as a holder, so that an older copy loses acknowledged writes
 
   // Chances in percent.
   uint64_t restarts = 0;            // of a program, about every two seconds

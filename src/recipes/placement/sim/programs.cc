@@ -95,7 +95,9 @@ placement::VersionReader SimulatedParticipant::version_reader() {
   if (!recorded_.parameters.definition.extensions.compares_versions) return nullptr;
   return [this](placement::PartitionId partition, Function<void(Result<placement::Version>)> done) {
     ++recorded_.counts["placement: versions read"];
-    const auto is_bad = [this] { return !recorded_.calm && rng_.chance(recorded_.parameters.bad_handlers, 200); };
+    // A replica that cannot read its version reveals no lost writes.
+    const bool may_fail = !recorded_.calm && !recorded_.parameters.old_disk_can_be_alone;
+    const auto is_bad = [&] { return may_fail && rng_.chance(recorded_.parameters.bad_handlers, 200); };
     Result<placement::Version> version = recorded_.disks.at(process_).files[partition].version;
     if (is_bad()) version = fail(Code::Io, "no luck");
     after(milliseconds(is_bad() ? 9000 : 10), [version, done = std::move(done)]() mutable { done(version); });

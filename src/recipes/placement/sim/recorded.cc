@@ -138,6 +138,7 @@ std::vector<verify::Violation> RecordedPlacement::check(const verify::Truth& tru
   for (placement::PartitionId each = 0; each < writes.size(); ++each) {
     writes[each].accepted_losses = store.accepted_losses(each);
     writes[each].timeouts = store.timeouts(each);
+    writes[each].old_disk_can_be_alone = parameters.old_disk_can_be_alone;
   }
   std::ranges::move(verify::check_placement_data(writes), std::back_inserter(all));
   return all;

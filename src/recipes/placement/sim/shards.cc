@@ -82,7 +82,11 @@ bool Shards::send(const Primary& primary, const placement::Holder& to) {
   Shards& receiver = *found->second;
   ShardDisk::File& file = receiver.disk_.files[primary.partition];
   if (receiver.self_ != to || !receiver.open_.contains(primary.partition) || primary.token < file.token) return false;
-  file = disk_.files[primary.partition];
+  const ShardDisk::File& own = disk_.files[primary.partition];
+  for (const uint64_t write : file.writes) {
+    if (!own.writes.contains(write)) recorded_.data[primary.partition].overwritten.emplace(write, primary.token);
+  }
+  file = own;
   return true;
 }
 
@@ -128,7 +132,9 @@ void Shards::acknowledge(Primary& primary, uint64_t number, std::vector<std::str
   primary.holders.remove(api_, id, [this, &primary, number, lacking = std::move(lacking)](const Result<>& removed) {
     primary.busy = false;
     ++recorded_.counts[removed ? "placement: holders removed" : "path: placement removal failed"];
-    if (removed) acknowledge(primary, number, lacking);
+    if (!removed) return;
+    has_removed_ = true;
+    acknowledge(primary, number, lacking);
   });
 }
 

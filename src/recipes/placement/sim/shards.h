@@ -9,6 +9,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "client/connection/api.h"
@@ -33,6 +34,8 @@ class Shards {
   void begin(const placement::Hop& hop);
   // The handler has succeeded.
   void end(const placement::Hop& hop);
+  // Whether a primary has removed a holder since the last call.
+  bool take_removal() { return std::exchange(has_removed_, false); }
 
  private:
   struct Request {
@@ -72,6 +75,7 @@ class Shards {
   Rng rng_;
   std::set<placement::PartitionId> open_;  // receive data
   std::map<placement::PartitionId, Primary> primaries_;
+  bool has_removed_ = false;
   env::Timer timer_;
   Guard guard_;
 };

@@ -42,7 +42,11 @@ TEST(PlacementWorlds, ADiskFromAnOlderCopyCostsNoAcknowledgedWrite) {
 }
 
 TEST(PlacementWorlds, ALateHolderWithNewerDataStopsItsPartition) {
-  run_worlds({254}, "path: placement stopped for newer data");
+  run_worlds({174}, "path: placement stopped for newer data");
+}
+
+TEST(PlacementWorlds, APrimaryWhoseDiskWentBackOverwritesNoReplica) {
+  run_worlds({5, 24, 289}, "path: placement stopped for an old disk");
 }
 
 TEST(PlacementWorlds, APlacementSettlesAfterChangesOfWeights) { run_worlds({319}, "placement: weights changed"); }

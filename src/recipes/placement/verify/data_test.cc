@@ -45,4 +45,22 @@ TEST_F(PlacementDataTest, RejectsANewPartitionWithWrites) {
   EXPECT_BROKEN(check(), "new");
 }
 
+TEST_F(PlacementDataTest, RejectsTheOverwritingOfAWriteThatTheOnlyHolderHasLost) {
+  history_.old_disk_can_be_alone = true;
+  history_.rolled_back = {2};
+  history_.copies.push_back({"b", 30, {1}});
+  EXPECT_ACCEPTED(check());
+  history_.overwritten = {{2, 30}};
+  EXPECT_BROKEN(check(), "kept");
+  history_.accepted_losses = {25};
+  EXPECT_ACCEPTED(check());
+}
+
+TEST_F(PlacementDataTest, RejectsAStopWithoutALoss) {
+  history_.has_stopped = true;
+  EXPECT_BROKEN(check(), "stop");
+  history_.rolled_back = {2};
+  EXPECT_ACCEPTED(check());
+}
+
 }  // namespace witan::verify::placement_data_test
