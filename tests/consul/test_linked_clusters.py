@@ -258,3 +258,42 @@ def test_link_survives_a_rotation_and_a_local_grant_survives_a_promotion(tmp_pat
         two.operator.run("witan grant shop --renew")
         assert register(two.application("shop", "shop2"), "shop") == 200
         assert status(two, namesake, "GET", "acl/token/self") == 200
+
+
+@pytest.mark.long
+def test_replication_token_that_is_mistyped_or_taken_back_revokes_no_other_token(tmp_path):
+    def is_valid(token):
+        return status(two, token, "GET", "acl/token/self") == 200
+
+    def replicate_with(token):
+        assert two.operator.consul("PUT", "/v1/agent/token/replication", {"Token": token}).status == 200
+
+    def rotate(name):
+        replicate_with(one.grant(name, "--admin").field("token"))
+        for probe in (f"{name}1", f"{name}2"):  # the request that is open has the former token
+            token = one.grant(probe).field("token")
+            wait_for_copy(two, token)
+        return token
+
+    def loses_only(token):
+        eventually(lambda: not is_valid(token), 60)
+        assert is_valid(shop)
+        eventually(lambda: "replication from the primary datacenter fails" in two.operator.run("witan status"))
+
+    with linked_clusters(tmp_path) as (one, two):
+        shop, leaver = (one.grant(name, "--discover", "db").field("token") for name in ("shop", "leaver"))
+        wait_for_copy(two, leaver)
+        replicate_with("mistyped")
+        one.grant("wakeup")
+        two.members[0].logs("the members need a replication token")
+        one.operator.run("witan grant leaver --revoke")
+        loses_only(leaver)
+
+        one.operator.run("witan consul snapshot save nightly.snap")
+        newer = rotate("second")
+        one.operator.run("witan consul snapshot restore nightly.snap")
+        loses_only(newer)
+
+        rotate("third")
+        one.operator.run("witan grant third --revoke")
+        eventually(lambda: not is_valid(shop), 60)

@@ -342,6 +342,7 @@ constexpr GuardRow kGuardRows[] = {
     {"PUT", "/v1/internal/agent/trial", by_endpoint},
     {"PUT", "/v1/internal/agent/sign", leaf_write},
     {"PUT", "/v1/internal/datacenter/hello", for_everybody},
+    {"GET", "/v1/internal/datacenter/position", for_everybody},
     {"PUT", "/v1/internal/datacenter/select", by_endpoint},
     {"GET", "/v1/internal/datacenter/replica", acl_write},
     {"PUT", "/v1/internal/datacenter/intermediate", acl_write},

@@ -2,6 +2,7 @@
 
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
@@ -14,7 +15,6 @@
 #include "api/consul/link/protocol.h"
 #include "core/store/feature_level.h"
 #include "foundation/base/printable.h"
-#include "foundation/wire/consul_refusal.h"
 
 namespace witan::api::consul {
 namespace {
@@ -29,12 +29,6 @@ constexpr env::Metric kReplicaAgeMetric{"witan_datacenter_replication_age_second
 constexpr env::Metric kReplicaFailingMetric{
     "witan_datacenter_replication_failing", env::MetricKind::Gauge,
     "On the leader of a secondary datacenter: 1 if its last attempt to copy has failed."};
-
-// True if a member that is up to date has refused the token, and not the link.
-bool refuses_token(const Result<Reply>& reply) {
-  if (!reply || reply->status != 403 || reply->headers.contains(wire::kUnconfirmedHeader)) return false;
-  return reply->head == discovery::kUnknownToken || reply->head.contains("lacks permission");
-}
 
 class ReplicaWait final : public Wait {
  public:
@@ -77,6 +71,7 @@ class ReplicaWait final : public Wait {
     const auth::Judge& judge = context_.gate.access().judge();
     wire::JsonWriter out;
     out.open('{').field("tables_version", tables_version()).field("keys_version", version_of(view));
+    TablesPosition::of(context_).write(out);
     if (tables_version() != tables_version_) {
       auth::Tables shared = shared_tables(judge.tables(), roles_);
       if (!reads_logins_) omit_logins(shared);
@@ -169,25 +164,77 @@ void Replicator::fetch() {
 void Replicator::on_fetched(const std::string& token, Result<Reply> reply) {
   // The primary datacenter may return from a backup, and then reach the same versions with other data.
   if (!reply || reply->status != 200) tables_version_ = keys_version_ = "";
-  // Neither a member without a token nor the end of a token that was replaced meanwhile is a revocation.
-  const bool is_revoked = refuses_token(reply) && !token.empty() && token == context_.gate.settings().replication_token;
+  // The end of a token that was replaced meanwhile is no revocation.
+  const bool is_refused = refuses_token(reply) && token == context_.gate.settings().replication_token;
   const Result<> taken = take(std::move(reply));
-  if (taken) return apply_tables();
-  if (!is_revoked) return finish(taken);
-  timer_.start({}, [this, refusal = taken.error()] { revoke_copy(refusal); });
+  if (taken) return store_receipt(token);
+  if (!is_refused) return finish(taken);
+  timer_.start({}, [this, token, refusal = taken.error()] {
+    confirm_primary(refusal, [this, token, refusal] { judge_refusal(token, refusal); });
+  });
 }
 
-// The global tokens end, because their deletion would no longer arrive. A primary datacenter that has lost its data
-// also refuses the token, but must not erase the copy; its roots, which need no token, then have another trust domain.
-void Replicator::revoke_copy(const Error& refusal) {
-  Forwarded request{.datacenter = context_.live.view().options().primary(), .path = "/v1/connect/ca/roots"};
-  request_ = send_to_datacenter(context_, std::move(request), [this, refusal](Result<Reply> reply) {
+void Replicator::ask_primary(std::string_view path, Respond respond) {
+  Forwarded request{.datacenter = context_.live.view().options().primary(), .path = std::string(path)};
+  auto answered = [this, respond = std::move(respond)](Result<Reply> reply) mutable {
+    timer_.start({}, [respond = std::move(respond), reply = std::move(reply)]() mutable { respond(std::move(reply)); });
+  };
+  request_ = send_to_datacenter(context_, std::move(request), std::move(answered));
+}
+
+// A primary datacenter that has lost its data refuses all tokens, but must not erase the copy. Its roots, which need no
+// token, then have another trust domain.
+void Replicator::confirm_primary(const Error& refusal, Task next) {
+  ask_primary("/v1/connect/ca/roots", [this, refusal, next = std::move(next)](Result<Reply> reply) mutable {
     const wire::JsonDocument roots(body_of(std::move(reply)).value_or("{}"));
     const store::VersionRef known = context_.live.view().find(kPrimaryKey);
     if (!known || known->value.view() != roots.root()["TrustDomain"].text()) return finish(refusal);
-    change_tables(plan_revocation_step, [this, refusal](const Result<>& removed) {
-      if (!removed) return finish(removed);
-      finish(fail(refusal.code, refusal.message + ". Until then, global tokens are invalid here"));
+    next();
+  });
+}
+
+void Replicator::judge_refusal(const std::string& token, const Error& refusal) {
+  const Receipt receipt = Receipt::stored_in(context_.live.view());
+  if (!receipt.is_for(token)) return keep_copy(refusal);
+  ask_primary(kPositionPath, [this, accepted = receipt.position, refusal](const Result<Reply>& reply) {
+    // An earlier release lacks the route, and cannot show a restore.
+    if (reply && reply->status == 404) return revoke_copy(refusal);
+    if (!reply || reply->status != 200) return finish(refusal);
+    if (TablesPosition::read(wire::JsonDocument(reply->head).root()).follows(accepted)) return revoke_copy(refusal);
+    // The receipt is deleted, because the restored tables may reach its revision again.
+    const auto plan = [](Draft& draft) -> Result<> {
+      draft.keep_health();
+      draft.erase(kReceiptKey);
+      return {};
+    };
+    context_.committer.run(plan, guard_.wrap([this, refusal](const Result<>&) { keep_copy(refusal); }));
+  });
+}
+
+// The operator of the primary datacenter has withdrawn the right to have a copy.
+void Replicator::revoke_copy(const Error& refusal) {
+  change_tables(plan_revocation_step, [this, refusal](const Result<>& removed) {
+    if (!removed) return finish(removed);
+    finish(fail(refusal.code, refusal.message + ". Until then, global tokens are invalid here"));
+  });
+}
+
+void Replicator::keep_copy(const Error& refusal) {
+  const Error kept{refusal.code, refusal.message +
+                                     ". Until then, copied tokens keep their old rights here, unless the "
+                                     "primary datacenter refuses them"};
+  sweep_.check_next([this, kept](std::vector<std::string> refused) {
+    if (refused.empty()) return finish(kept);
+    const auto step = [refused = std::move(refused)](const auth::Tables& own, auth::Change& change) {
+      for (const std::string& accessor : refused) {
+        const auth::Token* const token = own.token(accessor);
+        if (token != nullptr && !token->local) change.removed_tokens.push_back(accessor);
+      }
+      return !change.removed_tokens.empty();
+    };
+    // The primary datacenter may have lost its data during the checks.
+    confirm_primary(kept, [this, step, kept] {
+      change_tables(step, [this, kept](const Result<>& removed) { finish(removed ? kept : removed.error()); });
     });
   });
 }
@@ -204,6 +251,7 @@ Result<> Replicator::take(Result<Reply> reply) {
   const bool decoded = absl::Base64Unescape(in["tables"].text(), &bytes);
   std::optional<auth::Tables> tables = bytes.empty() ? std::nullopt : auth::decode_tables(bytes);
   wire::TextMap keys = in["keys"].text_map();
+  position_ = TablesPosition::read(in);
   if (!document.check() || !decoded || (!bytes.empty() && !tables) || !in["keys_version"].is_text()) {
     return fail(Code::Corrupt, "the answer is unreadable; upgrade this datacenter if the primary one is newer");
   }
@@ -212,6 +260,22 @@ Result<> Replicator::take(Result<Reply> reply) {
   tables_version_ = in["tables_version"].text();
   keys_version_ = in["keys_version"].text();
   return check_lineage(context_.live.view(), keys_);
+}
+
+// A failed write must not delay the copy of a revocation. The next round repeats the write.
+void Replicator::store_receipt(const std::string& token) {
+  const Receipt stored = Receipt::stored_in(context_.live.view());
+  const bool is_stored =
+      stored.is_for(token) && position_.lineage == stored.position.lineage && position_.follows(stored.position);
+  // Without access control, the primary datacenter accepts any token.
+  if (is_stored || token.empty() || !tables_) return apply_tables();
+  auto plan = [value = encode(Receipt{auth::hashed_secret(token), position_})](Draft& draft) -> Result<> {
+    draft.keep_health();
+    draft.ignore_prefixes();
+    draft.put(kReceiptKey, value);
+    return {};
+  };
+  context_.committer.run(std::move(plan), guard_.wrap([this](const Result<>&) { apply_tables(); }));
 }
 
 void Replicator::apply_tables() {

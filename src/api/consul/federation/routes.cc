@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "api/consul/federation/federation.h"
+#include "api/consul/federation/receipt.h"
 #include "api/consul/federation/replicator.h"
 #include "api/consul/link/protocol.h"
 #include "api/consul/members/leader.h"
@@ -51,6 +52,7 @@ constexpr Route kFederationRoutes[] = {
     federated_route<list_datacenters>("/v1/catalog/datacenters"),
     {.method = "GET", .path = "/v1/acl/replication", .wait = show_replication},
     {.method = "PUT", .path = kHelloPath, .show = answer_greeting, .internal = true, .between_datacenters = true},
+    {.method = "GET", .path = kPositionPath, .call = serve_position, .internal = true, .between_datacenters = true},
     {.method = "GET",
      .path = kReplicaPath,
      .wait = serve_replica,

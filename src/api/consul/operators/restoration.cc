@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "api/consul/federation/receipt.h"
 #include "api/consul/members/failure.h"
 #include "foundation/base/check.h"
 
@@ -134,6 +135,8 @@ Result<> Restoration::plan(Draft& draft) {
     plan_deletions(draft);
   } else {
     draft.erase(kRestoreMark);
+    if (std::ranges::count(records_, RecordKind::Access, &ArchiveRecord::kind) > 0)
+      draft.put(kRestoredTokensKey, mark_);
     planned_.phase = Phase::Done;
   }
   return {};

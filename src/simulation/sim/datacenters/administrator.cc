@@ -127,16 +127,20 @@ Request Administrator::create_token(size_t number, Duration ttl) {
           home_of(number)};
 }
 
+std::optional<Request> Administrator::deletion_of(size_t number) const {
+  const auth::Token* const token = find_token(number);
+  if (token == nullptr) return std::nullopt;
+  return Request{number == kReplicationToken ? "replication tokens deleted" : "tokens deleted",
+                 "DELETE /v1/acl/token/" + token->accessor, "", home_of(number)};
+}
+
 Request Administrator::change_token() {
   const size_t number = rng_.below(kTokens);
   const auth::Token* const token = find_token(number);
   if (token == nullptr) return create_token(number, milliseconds(rng_.chance(1, 3) ? rng_.between(500, 6000) : 0));
   const std::string target = "/v1/acl/token/" + token->accessor;
   // The replication token is seldom deleted, because the secondary copies nothing without that token.
-  const bool replicates = number == kReplicationToken;
-  if (rng_.chance(1, replicates ? 8 : 2)) {
-    return {replicates ? "replication tokens deleted" : "tokens deleted", "DELETE " + target, "", home_of(number)};
-  }
+  if (rng_.chance(1, number == kReplicationToken ? 8 : 2)) return deletion_of(number).value();
   return {"tokens changed", "PUT " + target, '{' + draw_links(number) + '}', home_of(number)};
 }
 

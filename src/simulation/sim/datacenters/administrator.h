@@ -26,6 +26,8 @@ class Administrator final : public HttpCaller {
   std::vector<Request> initial_data() const;
   // Returns the request for a missing policy, first role or token; none if all exist. Such a token does not expire.
   std::optional<Request> next_missing();
+  // Returns the request that deletes a token; none if the token is missing.
+  std::optional<Request> deletion_of(size_t number) const;
 
   // Sends the request to a random member of its datacenter. Requires !busy().
   void send(const Request& request);

@@ -134,6 +134,7 @@ void Deployment::restore_primary(const std::string& backup, int64_t revision_bum
   Site& primary = site(Datacenter::Primary);
   for (Member& member : primary.members) member.restore(backup, revision_bump, {}, rng.next());
   primary.recorder.on_restore();
+  history.token_loss = model::TokenLoss::Either;
 }
 
 }  // namespace witan::sim::datacenters

@@ -18,6 +18,10 @@ constexpr Duration kPatience = seconds(60);  // for all steps before the faults,
 constexpr Duration kRetryPause = milliseconds(250);
 // Several readers, so that the answers to one agent can overtake each other.
 constexpr size_t kReadersOfAgent = 3;
+// Random faults seldom restore a backup without the replication token, so one in this many worlds ends with that.
+constexpr uint64_t kWorldsPerOldBackup = 3;
+// Exceeds the lifetime of expiring tokens, a round of the replication, and the election after a restart.
+constexpr Duration kCalm = seconds(8);
 
 }  // namespace
 
@@ -69,6 +73,7 @@ class World::Impl {
     settle();
     create_missing();
     settle();
+    if (deployment_.plan.seed % kWorldsPerOldBackup == 0) take_back_replication_token();
     const model::History& history = deployment_.history;
     deployment_.counts["calls"] = history.reads.size() + history.pings.size();
     for (const model::Update& update : history.updates)
@@ -147,6 +152,52 @@ class World::Impl {
     faults_.heal();
     for (Caller* const caller : callers_) caller->stop();
     for (const Caller* const caller : callers_) await(*caller);
+  }
+
+  void delete_token(size_t number) {
+    retry([&] {
+      const auto request = administrator_.deletion_of(number);
+      return request ? administer(*request) : Problem();
+    });
+  }
+
+  // Gives a wrong deletion the time to happen, and then checks all answers.
+  void expect(model::TokenLoss loss) {
+    deployment_.history.token_loss = loss;
+    deployment_.start_members();
+    run_for(kCalm);
+    deadline_ = now() + kPatience;
+    settle();
+  }
+
+  // Revokes the replication token, and later restores a backup from that time. The secondary must tell the two apart,
+  // also with a leader that has never used the token.
+  void take_back_replication_token() {
+    const auto maybe_kill_secondary = [this] {
+      if (deployment_.rng.chance(1, 2)) return;
+      for (Member& member : deployment_.site(Datacenter::Secondary).members) member.kill();
+    };
+    run_for(kCalm);
+    deadline_ = now() + kPatience;
+    create_missing();
+    expect(model::TokenLoss::Revoked);
+    maybe_kill_secondary();
+    delete_token(kReplicationToken);
+    expect(model::TokenLoss::Revoked);
+
+    Recorder& primary = deployment_.site(Datacenter::Primary).recorder;
+    primary.request_backup();
+    retry([this] { return administer({"entries written", "PUT /v1/kv/backup", "value"}); });
+    create_missing();
+    expect(model::TokenLoss::Revoked);
+    if (unsettled_) return;
+
+    maybe_kill_secondary();
+    deployment_.note("replication tokens taken back", "by the last backup");
+    deployment_.restore_primary(primary.backups().back(), 1000);
+    expect(model::TokenLoss::TakenBack);
+    delete_token(kFirstReaderToken);
+    settle();
   }
 
   // Waits until each member, agent and proxy has given the right answer to each caller.

@@ -20,7 +20,7 @@ TEST(Datacenters, NoComponentGrantsARightAfterItsRevocation) {
        {"tokens deleted", "expiring tokens created", "roles deleted", "roles renamed", "intentions deleted",
         "fault: primary restored", "fault: link cut", "fault: agent cut off", "fault: proxy crashed",
         "reads refused at agents", "kept answers of agents", "forwarded reads granted at members",
-        "refusals at proxies", "pings echoed"}) {
+        "refusals at proxies", "pings echoed", "replication tokens taken back"}) {
     EXPECT_GT(counts[name], 0u) << name;
   }
 }

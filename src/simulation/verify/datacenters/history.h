@@ -90,6 +90,13 @@ struct Crash {
   Instant at;
 };
 
+// The reason why the primary lacks the replication token, whenever it does.
+enum class TokenLoss : uint8_t {
+  Revoked,    // deleted or expired
+  TakenBack,  // by a restore
+  Either,     // restores and deletions have mixed, and the secondary may have missed some of them
+};
+
 // Each list is in the order of its recording.
 struct History {
   std::string replication_token;  // of the secondary
@@ -98,6 +105,7 @@ struct History {
   std::vector<Update> updates;
   std::vector<Ping> pings;
   std::vector<Crash> crashes;  // of agents and proxies
+  TokenLoss token_loss = TokenLoss::Revoked;
 };
 
 }  // namespace witan::verify::datacenters

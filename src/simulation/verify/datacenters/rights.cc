@@ -67,7 +67,9 @@ const State& newest_state(const History& history, Datacenter datacenter) {
   return found->state;
 }
 
-bool may_replicate(const History& history, Instant now) {
+// A world changes no rights while the token is only taken back, so the secondary must then answer like the primary.
+bool follows_primary(const History& history, Instant now) {
+  if (history.token_loss == TokenLoss::TakenBack) return true;
   return valid_token(newest_state(history, Datacenter::Primary), history.replication_token, now) != nullptr;
 }
 
@@ -237,11 +239,14 @@ class RightsChecker {
 std::vector<Violation> check_rights(const History& history) { return RightsChecker(history).run(); }
 
 std::optional<Violation> check_settled(const History& history, const Read& read) {
-  const bool is_current = read.datacenter == Datacenter::Primary || may_replicate(history, read.returned);
+  const bool is_current = read.datacenter == Datacenter::Primary || follows_primary(history, read.returned);
   const State& own = newest_state(history, read.datacenter);
   const State& deciding = is_current ? newest_state(history, Datacenter::Primary) : own;
   const Token* token = valid_token(own, read.token, read.returned);
-  if (token == nullptr || !token->local)
+  const bool may_be_kept =
+      !is_current && history.token_loss == TokenLoss::Either &&
+      valid_token(newest_state(history, Datacenter::Primary), read.token, read.returned) != nullptr;
+  if (!may_be_kept && (token == nullptr || !token->local))
     token = is_current ? valid_token(deciding, read.token, read.returned) : nullptr;
   const bool may_grant = rights_of(token, deciding).contains(read.right);
   const bool must_grant =
@@ -252,11 +257,13 @@ std::optional<Violation> check_settled(const History& history, const Read& read)
 
 // The certificate of a source outlives the token of its proxy, so such a ping may have either outcome.
 std::optional<Violation> check_settled(const History& history, const Ping& ping) {
-  const bool replicates = may_replicate(history, ping.returned);
+  const bool replicates = follows_primary(history, ping.returned);
   const State& primary = newest_state(history, Datacenter::Primary);
-  const bool may_echo = allows(primary.intentions, ping.source) &&
+  const bool is_current = replicates || ping.datacenter == Datacenter::Primary;
+  const State& deciding = is_current ? primary : newest_state(history, ping.datacenter);
+  const bool may_echo = allows(deciding.intentions, ping.source) &&
                         valid_token(primary, ping.proxy_token, ping.returned) != nullptr &&
-                        (replicates || ping.datacenter == Datacenter::Primary);
+                        (is_current || history.token_loss == TokenLoss::Either);
   const bool must_echo = may_echo && replicates && valid_token(primary, ping.source_token, ping.returned) != nullptr;
   if (ping.echoed ? may_echo : !must_echo) return std::nullopt;
   return Violation{"settled", may_echo ? "a valid source is not served" : "a ping is not refused", {text_of(ping)}};

@@ -12,8 +12,9 @@
 //              right since. The refusal of an unknown token counts for all reads with that token
 //   expired    an agent grants no read with an expired token, not even during an outage
 //   admitted   a proxy carries bytes only by the last intentions that it has received, and none after a final refusal
-//   settled    after the faults, each component answers by the newest state of the primary. A secondary without a valid
-//              replication token refuses all global tokens
+//   settled    after the faults, each component answers by the newest state of the primary. A secondary whose
+//              replication token was revoked refuses all global tokens. If a restore has taken that token back, the
+//              secondary serves exactly the global tokens that the primary has
 #pragma once
 
 #include <optional>

@@ -177,6 +177,10 @@ TEST_F(CopiedRights, SettledSecondaryNeedsItsReplicationToken) {
   EXPECT_FALSE(check_settled(history_, in_secondary));
   history_.replication_token = "deleted";
   EXPECT_TRUE(check_settled(history_, in_secondary));
+  history_.token_loss = TokenLoss::TakenBack;
+  EXPECT_FALSE(check_settled(history_, in_secondary));
+  in_secondary.answer = Answer::UnknownToken;
+  EXPECT_TRUE(check_settled(history_, in_secondary));
 }
 
 TEST_F(CopiedRights, SettledComponentsKnowTheRevocationsOfThePrimary) {
