@@ -53,12 +53,15 @@ size_t GuardedLists::apply(const std::string& key, std::string_view service, con
   if (rows.empty() && !lists_.contains(key)) return 0;  // lookups of random names displace no list
   List& list = lists_.try_emplace(key, List{registry::InstanceGuard(rule_)}).first->second;
   const bool was_keeping = list.guard.kept() > 0;
-  // Lists are filtered by rights, so answers under different rights cannot be compared.
-  if (list.rights != facts.rights) {
+  // Lists are filtered by rights. An instance that new rights hide must not count as lost, and must not be kept.
+  const bool hides_nothing_new = list.rights == facts.rights || facts.sight == api::consul::kSeesAll ||
+                                 (!facts.sight.empty() && facts.sight == list.sight);
+  if (!hides_nothing_new) {
     list.guard = registry::InstanceGuard(rule_);
     list.usable.clear();
-    list.rights = facts.rights;
   }
+  list.rights = facts.rights;
+  list.sight = facts.sight;
   list.asked_until = std::max(list.asked_until, loop_.now());
   compare(list, facts, rows);
   list.guard.settle(loop_.now());

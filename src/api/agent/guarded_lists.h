@@ -48,6 +48,7 @@ class GuardedLists {
     registry::InstanceGuard guard;
     ListRows usable{};  // of the last answer
     std::string rights{};
+    std::string sight{};
     ListIndexes indexes{};
     Instant asked_until{};
     size_t bytes = 0;

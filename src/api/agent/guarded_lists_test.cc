@@ -1,4 +1,8 @@
+#include "api/agent/guarded_lists.h"
+
 #include <gtest/gtest.h>
+
+#include <vector>
 
 #include "api/agent/testing/test_agent.h"
 
@@ -129,6 +133,34 @@ TEST_F(AgentGuard, ListThatNobodyAskedForIsNotKept) {
   loop.run_for(seconds(61));
   expire();
   EXPECT_EQ(usable(), 0);
+}
+
+TEST_F(AgentGuard, ListOutlivesOnlyAChangeOfRightsThatCannotHideItsInstances) {
+  using Rules = std::vector<auth::Rule>;
+  const auto facts_for = [](const Rules& rules) {
+    const auth::Rights rights = auth::Rights::compile({}, rules, false);
+    return api::consul::GuardFacts{.rights = rights.digest(), .sight = api::consul::sight_of(rights, "web")};
+  };
+  const auto kept = [&](const Rules& before, const Rules& after) {
+    GuardedLists lists(loop, {"web"}, options.guard, Logger());
+    api::consul::GuardFacts facts = facts_for(before);
+    facts.usable = {"n/1/", "n/2/", "n/3/"};
+    ListRows rows;
+    for (const std::string& name : facts.usable) rows.emplace(name, ListRow{"{}"});
+    lists.apply("key", "web", facts, rows);
+    rows.clear();
+    return lists.apply("key", "web", facts_for(after), rows) > 0;
+  };
+  const auto deny = [](const char* service) { return auth::Rule{auth::Resource::Service, service}; };
+  const auth::Rule nodes{auth::Resource::Node, "", true, auth::Rule::Level::Read};
+  const auth::Rule services{auth::Resource::Service, "", true, auth::Rule::Level::Read};
+  const auth::Rule web{auth::Resource::Service, "web", false, auth::Rule::Level::Read};
+  const auth::Rule db{auth::Resource::Service, "db", false, auth::Rule::Level::Write};
+  EXPECT_TRUE(kept({nodes, web, db}, {nodes, web}));
+  EXPECT_TRUE(kept({nodes, web}, {nodes, services, deny("db")}));
+  EXPECT_FALSE(kept({nodes, web, db}, {nodes, db}));
+  EXPECT_FALSE(kept({nodes, services}, {nodes, services, deny("wEb")}));
+  EXPECT_FALSE(kept({nodes, web}, {nodes, web, {auth::Resource::Node, "n"}}));
 }
 
 }  // namespace

@@ -13,6 +13,8 @@ namespace witan::api::consul {
 
 // The parameter that asks for the facts, and the field that has them.
 inline constexpr std::string_view kGuardFacts = "witan-guard";
+// In place of a digest: the caller may read the service on every node.
+inline constexpr std::string_view kSeesAll = "all";
 
 // The names are those of registry::instance_name(). An instance in neither set has vanished or is silent.
 struct GuardFacts {
@@ -21,9 +23,13 @@ struct GuardFacts {
 
   std::set<std::string> usable;     // also those that the request has filtered out
   std::set<std::string> withdrawn;  // deregistered, in maintenance, or failed
-  std::string rights;               // a digest; other rights show other instances
+  std::string rights;               // a digest of all rights
+  // A digest of only the rights that filter this list, or kSeesAll. Empty from a member of an earlier release.
+  std::string sight{};
 };
 
+// Returns GuardFacts::sight.
+std::string sight_of(const auth::Rights& rights, std::string_view service);
 // Returns the field as a part of an object: "witan-guard":{...}.
 std::string guard_facts_field(const View& view, std::string_view service, const Clearance& clearance);
 // If the request asks for the facts, adds an object with that field as the last row of a service's list.
