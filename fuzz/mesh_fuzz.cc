@@ -6,10 +6,12 @@
 #include <string_view>
 
 #include "api/consul/federation/greeting.h"
+#include "api/consul/federation/receipt.h"
 #include "api/consul/prepared/definition.h"
 #include "client/connection/server_version.h"
 #include "foundation/base/check.h"
 #include "recipes/mirror/checkpoint.h"
+#include "recipes/mirror/flows.h"
 #include "services/dns/part.h"
 #include "services/mesh/config_entries.h"
 #include "services/mesh/signer.h"
@@ -59,6 +61,9 @@ void fuzz_proxy(std::string_view text) {
 
 void fuzz_links(std::string_view text) {
   check_round_trip(text, mirror::decode_checkpoint);
+  check_round_trip(text, mirror::decode_flows);
+  const std::string receipt = encode(api::consul::Receipt::decode(text));
+  CHECK(encode(api::consul::Receipt::decode(receipt)) == receipt);
   for (const auto& version :
        {client::ServerVersion::from_status(text), client::ServerVersion{.text = std::string(text)}}) {
     CHECK(version.orders_progress() || !version.keeps_compacted_deletions());

@@ -2,6 +2,8 @@
 
 import json
 import random
+import shutil
+import signal
 
 import pytest
 
@@ -188,6 +190,7 @@ def test_mirror_needs_exactly_the_documented_rights(make_recommended):
     copy.operator.witan("grant", user.name, "--revoke")
     assert "authentication failed" in reader.witan(*words(user), code=1)
     mirror = reader.running("witan", *words(writer))
+    wait_for(mirror, "cannot detect a loop")
     wait_for(mirror, "following")
     source.operator.witan("put", "/a/2", "later")
     eventually(lambda: auditor.witan("get", "--prefix", "/a/") == "/a/1\tsecret\n/a/2\tlater\n")
@@ -306,6 +309,104 @@ def test_repair_replaces_no_foreign_keys(pair):
     assert "no mirror has written" in pair.verify(code=3)["obstacle"]
     printed = run(*pair.words, "--verify", code=3)
     assert ("1 extra" in printed, "--overwrite" in printed, "--repair" in printed) == (True, True, False)
+
+
+@pytest.mark.long
+def test_steps_of_the_manual_fail_over_and_back_twice(make_recommended):
+    def step(name, code=0):
+        return host.run(mesh.script_of_page("mirror.md", name), code)
+
+    def put(cluster, key, value):
+        cluster.operator.witan("put", f"/config/{key}", value)
+
+    def keys(cluster):
+        return cluster.operator.witan("get", "--prefix", "/config/", code=None)
+
+    a, b = make_recommended(name="a"), make_recommended(name="b")
+    (host,) = a.network.add("mirror")
+    for cluster, name in ((a, "a"), (b, "b")):
+        cluster.operator.run(mesh.script_of_page("mirror.md", f"as the operator of {name}"))
+        shutil.copy(cluster.operator.folder / f"mirror-{name}.context", host.folder)
+    assert "no mirror has written" in step("fail over", 1)
+    for turn in ("first", "second"):
+        mesh.start_from_page(host, "mirror.md", "the usual mirror")
+        put(a, "x", turn)
+        eventually(lambda: keys(b) == keys(a))
+        assert "close a loop" in step("copy back", 1)
+        harness.pause(host.process)
+        for key in ("x", "stranded"):
+            put(a, key, "never copied")
+        a.network.cut(a.members[0])
+        step("fail over")
+        put(b, "x", "after the failover")
+        a.network.heal(a.members[0])
+        host.process.send_signal(signal.SIGCONT)
+        assert host.process.wait(60) == 1
+        assert "was promoted" in step("the usual mirror", 1)
+        assert "extra      /config/stranded" in step("compare", 3)
+        step("copy back")
+        put(b, "y", turn)
+        assert "was not promoted" in step("copy forward", 1)
+        step("switch back")
+        step("copy forward")
+        assert keys(a) == keys(b) == f"/config/x\tafter the failover\n/config/y\t{turn}\n"
+
+
+def test_copy_is_promoted_at_a_full_quota(make_cluster, tmp_path):
+    with Pair(tmp_path, make_cluster(1, "witan")[0], make_cluster(1, "witan", quota_bytes=4 << 20)[0]) as pair:
+        mirror = pair.mirror().says("following")
+        for number in range(6):
+            pair.source.put(b"/a/%d" % number, b"x" * 1_000_000)
+        mirror.says("space exceeded")
+        run(*pair.words, "--promote")
+        assert mirror.says("was promoted").wait_exit() == 1
+
+
+def test_second_failback_without_a_promotion_reports_the_extra_key(pair):
+    back = ("mirror", "/a/", "--endpoints", pair.servers[1].endpoint, "--to", pair.servers[0].endpoint)
+    pair.copy.put(b"/a/1")
+    run(*back, "--once")
+    run(*pair.words, "--once", "--overwrite")
+    pair.source.put(b"/a/stranded")
+    pair.copy.put(b"/a/2")
+    assert 'another client has written "/a/stranded"' in run(*back, "--once", code=1)
+    assert "1 extra" in run(*back, "--once", code=1)
+    assert "--ttl has no effect" in run(*back, "--verify", "--ttl=5s", code=3)
+    run(*back, "--verify", "--repair")
+    assert pair.is_equal()
+
+
+@pytest.mark.parametrize("kind", ["witan", "etcd"])
+def test_overwrite_that_cannot_fit_deletes_nothing(make_cluster, tmp_path, kind):
+    with Pair(tmp_path, make_cluster(1, "witan")[0], make_cluster(1, kind, max_request_bytes=20_000)[0]) as pair:
+        pair.source.put(b"/a/large", b"x" * 30_000)
+        run(*pair.words, "--once", code=1)
+        pair.copy.put(b"/a/1")
+        assert '"/a/large"' in run(*pair.words, "--overwrite", "--once", code=1)
+        assert pairs_of(pair.copy) == [(b"/a/1", b"")]
+        assert mesh.json_lines(run(*pair.words, "--promote", "--json", code=3)) == [{"revision": 0, "whole": False}]
+        pair.source.put(b"/a/large", b"x" * 19_000)
+        assert "was promoted" in run(*pair.words, "--overwrite", "--once", code=1)
+        run(*pair.words, "--demote")
+        assert pair.is_equal()
+
+
+@pytest.mark.parametrize("release", releases.in_upgrade_run("d5b3b0e", "2863532"))
+def test_released_mirror_closes_no_loop_and_leaves_a_promoted_copy_alone(pair, release):
+    running = pair.start("running", releases.program(release), *pair.words).says("following")
+    back = ("mirror", "/a/", "--endpoints", pair.servers[1].endpoint, "--to", pair.servers[0].endpoint)
+    assert "close a loop" in run(*back, code=1)
+    run(*pair.words, "--promote")
+    pair.copy.put(b"/a/x", b"new")
+    pair.source.put(b"/a/x", b"old")
+    running.says("/promoted")
+    pair.start("restarted", releases.program(release), *pair.words, "--overwrite").says("/promoted").stop()
+    if release != "d5b3b0e":
+        assert pair.start("repair", releases.program(release), *pair.words, "--verify", "--repair").wait_exit() == 1
+    assert pair.copy.value(b"/a/x") == b"new"
+    run(*pair.words, "--demote")
+    pair.source.put(b"/a/later")
+    eventually(pair.is_equal)
 
 
 @pytest.mark.accept

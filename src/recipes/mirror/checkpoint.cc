@@ -1,5 +1,7 @@
 #include "recipes/mirror/checkpoint.h"
 
+#include <optional>
+
 #include <fmt/format.h>
 
 #include "foundation/wire/json.h"
@@ -9,20 +11,35 @@ namespace witan::mirror {
 namespace {
 
 constexpr uint32_t kCheckpointVersion = 1;
+constexpr uint32_t kPromotedVersion = 2;  // earlier releases refuse it
 
 // The mark keeps the empty prefix from making an empty segment.
 std::string mirror_key(std::string_view prefix, std::string_view part) {
-  return fmt::format("/witan/mirrors/{}*/{}", wire::url_encode(prefix), part);
+  return fmt::format("{}{}*/{}", kMirrorRecords, wire::url_encode(prefix), part);
 }
 
 }  // namespace
 
 std::string checkpoint_key(std::string_view prefix) { return mirror_key(prefix, "checkpoint"); }
 std::string election_name(std::string_view prefix) { return mirror_key(prefix, "election"); }
+std::string fence_key(std::string_view prefix) { return election_name(prefix) + "/promoted"; }
+std::string flows_key(std::string_view prefix) { return mirror_key(prefix, "flows"); }
+
+std::set<std::string> copies_in(const std::vector<client::KeyValue>& records) {
+  std::set<std::string> copies;
+  for (const client::KeyValue& record : records) {
+    const size_t mark = record.key.find("*/");
+    if (!record.key.starts_with(kMirrorRecords) || mark == std::string::npos) continue;
+    const auto prefix = wire::url_decode(record.key.substr(kMirrorRecords.size(), mark - kMirrorRecords.size()));
+    if (prefix) copies.insert(*prefix);
+  }
+  return copies;
+}
 
 std::string encode(const Checkpoint& checkpoint) {
   wire::JsonWriter out;
-  out.open('{').field("version", kCheckpointVersion).field("cluster", checkpoint.cluster);
+  out.open('{').field("version", checkpoint.promoted ? kPromotedVersion : kCheckpointVersion);
+  out.optional("promoted", checkpoint.promoted).field("cluster", checkpoint.cluster);
   out.field("prefix", wire::url_encode(checkpoint.prefix, "/")).field("revision", checkpoint.revision);
   out.optional("comparing", checkpoint.comparing).optional("partial", checkpoint.partial);
   return out.close('}').take();
@@ -36,7 +53,9 @@ Result<Checkpoint> decode_checkpoint(std::string_view value) {
   const auto revision = in["revision"].number<uint64_t>();
   const auto comparing = in["comparing"].number<uint64_t>();
   const bool partial = in["partial"].flag();
-  if (in["version"].number<uint32_t>() != kCheckpointVersion || !document.check() || !prefix ||
+  const bool promoted = in["promoted"].flag();
+  const uint32_t version = promoted ? kPromotedVersion : kCheckpointVersion;
+  if (in["version"].number<uint32_t>() != version || !document.check() || !prefix ||
       std::max(revision, comparing) >= INT64_MAX) {
     return fail(Code::Corrupt, "the checkpoint is unreadable; a newer release may have written it");
   }
@@ -44,7 +63,8 @@ Result<Checkpoint> decode_checkpoint(std::string_view value) {
                     .prefix = *prefix,
                     .revision = static_cast<client::Revision>(revision),
                     .comparing = static_cast<client::Revision>(comparing),
-                    .partial = partial};
+                    .partial = partial,
+                    .promoted = promoted};
 }
 
 }  // namespace witan::mirror

@@ -3,8 +3,10 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "client/connection/messages.h"
 #include "foundation/base/result.h"
@@ -27,11 +29,18 @@ struct Checkpoint {
   client::Revision revision = 0;   // the copy has all changes up to this revision; 0: a comparison is unfinished
   client::Revision comparing = 0;  // the revision of the source in that comparison; 0: none, or not known
   bool partial = false;            // the copy also has some changes of the next revision
+  bool promoted = false;           // other clients write the keys since this checkpoint (promotion.h)
 };
 
-// Both belong to the prefix in the destination.
+inline constexpr std::string_view kMirrorRecords = "/witan/mirrors/";
+
+// The keys below kMirrorRecords. All belong to the prefix in the destination.
 std::string checkpoint_key(std::string_view prefix);
 std::string election_name(std::string_view prefix);
+std::string fence_key(std::string_view prefix);
+std::string flows_key(std::string_view prefix);
+// Returns the prefixes to which such keys belong.
+std::set<std::string> copies_in(const std::vector<client::KeyValue>& records);
 
 std::string encode(const Checkpoint& checkpoint);
 // Error: Corrupt.

@@ -28,6 +28,7 @@ Copier::Copier(const Clusters& clusters, Start start, Progress& progress, const 
       comparison_reason_(std::move(start.comparison_reason)),
       milestone_(Milestone{start.found.begun, start.found.source.revision}), timer_(clusters.loop()) {
   progress_.source_revision = start.found.source.revision;
+  progress_.destination_revision = start.found.destination_revision;
   if (comparison_reason_.empty() && !source_is_lost_) {
     CHECK(checkpoint_.revision > 0, "an unfinished comparison is repeated");
     log_.info("continuing after revision {} of the source", checkpoint_.revision);
@@ -210,7 +211,7 @@ void Copier::commit() {
     }
     busy_ = false;
     checkpoint_ = next;
-    stored_at_ = response->header.revision;
+    progress_.destination_revision = stored_at_ = response->header.revision;
     committed_at_ = clusters_.loop().now();
     changes_.remove(portion);
     progress_.changes += portion.changes;

@@ -24,6 +24,7 @@ struct Progress {
   std::optional<Instant> current_at;     // the copy has all changes that were acknowledged before this time
   uint64_t changes = 0;                  // keys written or deleted
   uint64_t comparisons = 0;
+  client::Revision destination_revision = 0;  // at which the copy had `revision`
 };
 
 class Copier {

@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "recipes/mirror/promotion.h"
+
 namespace witan::mirror {
 namespace {
 
@@ -11,22 +13,21 @@ namespace {
 enum InspectedRange : uint8_t { kCheckpointRange, kElectionRange, kFirstKeyRange, kLaterKeyRange, kInspectedRanges };
 
 client::TxnRequest inspection_request(const std::string& prefix) {
-  client::RangeRequest election = range_of(election_name(prefix) + '/');
-  election.count_only = true;
-  client::RangeRequest first = range_of(prefix);
-  first.keys_only = true;
-  first.limit = 1;
-  // The keys below /witan/ are not copied, so the first key after them is read, too.
-  client::RangeRequest later = first;
-  if (kOwnKeys.starts_with(prefix)) later.key = client::prefix_end(kOwnKeys);
+  const client::RangeRequest election = range_of(election_name(prefix) + '/');
+  const auto [first, later] = first_key_requests(prefix);
   return {.success = {{client::RangeRequest{.key = checkpoint_key(prefix)}}, {election}, {first}, {later}}};
 }
 
-Result<Inspection> inspection_of(const client::TxnResponse& response) {
+Result<Inspection> inspection_of(const client::TxnResponse& response, const std::string& prefix) {
   for (size_t index = 0; index < kInspectedRanges; ++index) {
     if (response.range(index) == nullptr) return fail(Code::Unavailable, "the answer is incomplete");
   }
-  Inspection found{.destination_revision = response.header.revision, .mirrors = response.range(kElectionRange)->count};
+  Inspection found{.destination_id = response.header.cluster_id,
+                   .destination_revision = response.header.revision,
+                   .mirrors = response.range(kElectionRange)->count};
+  for (const client::KeyValue& candidate : response.range(kElectionRange)->kvs) {
+    if (candidate.key == fence_key(prefix)) found.fence = candidate;
+  }
   const std::vector<client::KeyValue>& stored = response.range(kCheckpointRange)->kvs;
   if (!stored.empty()) found.stored = stored.front();
   for (const size_t index : {kFirstKeyRange, kLaterKeyRange}) {
@@ -40,6 +41,16 @@ Result<Inspection> inspection_of(const client::TxnResponse& response) {
 
 }  // namespace
 
+std::array<client::RangeRequest, 2> first_key_requests(const std::string& prefix) {
+  client::RangeRequest first = range_of(prefix);
+  first.keys_only = true;
+  first.limit = 1;
+  // The keys below /witan/ are not copied, so the first key after them is read, too.
+  client::RangeRequest later = first;
+  if (kOwnKeys.starts_with(prefix)) later.key = client::prefix_end(kOwnKeys);
+  return {first, later};
+}
+
 Error lost_source() {
   return {Code::Invalid,
           "the destination: its keys are newer than the source, which was restored, has lost its data or is another "
@@ -47,6 +58,7 @@ Error lost_source() {
 }
 
 Result<Checkpoint> Inspection::own_checkpoint(const Prefixes& prefixes) const {
+  if (fence) return promoted_copy();
   if (stored.mod_revision == 0) {
     if (!first_key) return Checkpoint{.cluster = source.cluster_id, .prefix = prefixes.source};
     return fail(Code::Invalid, fmt::format("the destination: it has keys such as {}, which no mirror has written; use "
@@ -55,6 +67,7 @@ Result<Checkpoint> Inspection::own_checkpoint(const Prefixes& prefixes) const {
   }
   Result<Checkpoint> found = decode_checkpoint(stored.value);
   if (!found) return described("destination", found.error());
+  if (found->promoted) return promoted_copy();
   if (found->cluster == kLostSource) return lost_source();
   if (found->cluster == source.cluster_id && found->prefix == prefixes.source) return found;
   return fail(Code::Invalid,
@@ -73,7 +86,7 @@ void inspect(const Clusters& clusters, client::Api::Done<Inspection> done) {
   const Instant begun = clusters.loop().now();
   auto on_destination = [clusters, begun, done = std::move(done)](const Result<client::TxnResponse>& response) mutable {
     if (!response) return done(described("destination", response.error()));
-    Result<Inspection> found = inspection_of(*response);
+    Result<Inspection> found = inspection_of(*response, clusters.prefixes.destination);
     if (!found) return done(described("destination", found.error()));
     found->begun = begun;
     clusters.read_source(

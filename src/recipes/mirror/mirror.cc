@@ -4,7 +4,11 @@
 #include <chrono>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "foundation/base/check.h"
+#include "recipes/mirror/promotion.h"
+#include "recipes/mirror/rehearsal.h"
 
 namespace witan::mirror {
 namespace {
@@ -22,6 +26,13 @@ constexpr env::Metric kComparisonsMetric{"witan_mirror_comparisons_total", Metri
 constexpr Duration kElectionPatience = seconds(5);  // without another candidate
 constexpr Duration kPauseAfterError = milliseconds(500);
 constexpr Duration kDisplacePause = milliseconds(100);  // about the time to enter the election
+constexpr int kMostCompactedVerifications = 2;          // that are repeated
+
+std::string candidate_value(const Options& options) { return fmt::format("{} {:x}", options.name, options.id); }
+
+bool has_fence(const client::RangeResponse& election, const Prefixes& prefixes) {
+  return std::ranges::count(election.kvs, fence_key(prefixes.destination), &client::KeyValue::key) > 0;
+}
 
 }  // namespace
 
@@ -31,6 +42,7 @@ Mirror::Mirror(client::Api& source, client::Api& destination, Options options, F
       log_(std::move(log)), started_(source.loop().now()), session_(destination, {options_.ttl}),
       election_(session_, election_name(options_.prefixes.destination)), timer_(source.loop()) {
   CHECK(options_.once || options_.intent != Intent::Repair, "two lasting repairs would displace each other for ever");
+  CHECK(!options_.demotes || (options_.once && options_.intent == Intent::Overwrite));
   const auto on_lost = [this](client::LeaseId lease) {
     if (!leadership_ || leadership_->lease != lease) return;
     leadership_.reset();
@@ -51,17 +63,45 @@ Mirror::~Mirror() {
 
 void Mirror::begin() {
   attempt_.emplace();
-  if (options_.intent == Intent::Continue || overwritable_) return read_election();
+  if (options_.intent == Intent::Continue || (overwritable_ && !options_.once)) return read_election();
   inspect(clusters_, attempt_->wrap([this](const Result<Inspection>& found) {
     if (!found) return on_error(found.error());
+    if (options_.intent == Intent::Overwrite) return plan_overwrite(*found);
     const Result<Checkpoint> checkpoint = found->continuable_checkpoint(options_.prefixes);
-    if (options_.intent == Intent::Overwrite) {
-      overwritable_ = Overwritable{.stored_at = found->stored.mod_revision, .is_foreign = !checkpoint};
-    } else if (!checkpoint) {
-      return on_error(checkpoint.error());  // before a wrong repair displaces the right mirror
-    }
+    if (!checkpoint) return on_error(checkpoint.error());  // before a wrong repair displaces the right mirror
     read_election();
   }));
+}
+
+void Mirror::plan_overwrite(const Inspection& found) {
+  const bool is_promoted = found.fence || decode_checkpoint(found.stored.value).value_or(Checkpoint()).promoted;
+  if (is_promoted && !options_.demotes) return on_error(promoted_copy());
+  if (!overwritable_) {
+    overwritable_ = Overwritable{.stored_at = found.stored.mod_revision,
+                                 .is_foreign = !found.continuable_checkpoint(options_.prefixes)};
+  }
+  if (!found.fence) return rehearse(found);
+  overwritable_->fence = client::Compare::value(found.fence->key, client::CompareResult::Equal, found.fence->value);
+  check_no_reverse_mirror(clusters_, found.destination_id, attempt_->wrap([this, found](const Result<>& checked) {
+    checked ? rehearse(found) : on_error(checked.error());
+  }));
+}
+
+void Mirror::rehearse(const Inspection& found) {
+  const auto proceed = [this](const Result<>& fits) {
+    if (!fits) return on_error(fits.error());
+    is_demoting() ? check_overlap() : read_election();
+  };
+  // A lasting mirror waits until the key fits.
+  if (!options_.once || !found.first_key) return proceed({});
+  const Checkpoint checkpoint{
+      .cluster = found.source.cluster_id, .prefix = options_.prefixes.source, .comparing = found.source.revision};
+  verify({.source = found.source.revision}, [this, checkpoint, proceed](const Findings& findings) {
+    log_.info("the destination has {} keys to replace and {} to delete, and lacks {}", findings.different,
+              findings.extra, findings.missing);
+    if (!findings.largest_write) return proceed({});
+    rehearse_write(clusters_, *findings.largest_write, checkpoint, attempt_->wrap(proceed));
+  });
 }
 
 // ---- The election
@@ -69,9 +109,10 @@ void Mirror::begin() {
 // A read comes first, because a campaign waits without an error while the destination is unreachable.
 void Mirror::read_election() {
   client::RangeRequest others = range_of(election_.name() + '/');
-  others.count_only = true;
+  others.keys_only = true;
   auto done = [this](const Result<client::RangeResponse>& response) {
     if (!response) return on_error(described("destination", response.error()));
+    if (has_fence(*response, options_.prefixes)) return on_error(promoted_copy());
     if (response->count == 0 || options_.intent == Intent::Repair) {
       return campaign(clusters_.loop().now() + kElectionPatience);
     }
@@ -84,7 +125,7 @@ void Mirror::read_election() {
 }
 
 void Mirror::campaign(Instant limit) {
-  election_.campaign(options_.name, limit, attempt_->wrap([this](Result<client::Place> place) {
+  ticket_ = election_.campaign(candidate_value(options_), limit, attempt_->wrap([this](Result<client::Place> place) {
     if (!place && place.error().code == Code::Timeout) {
       return on_error({Code::Unavailable,
                        "the destination has no room for the election, or another mirror has won it; "
@@ -116,7 +157,7 @@ void Mirror::await_active_mirror(std::optional<client::Revision> target) {
     if (!checkpoint) return on_error(checkpoint.error());
     if (!checkpoint->has_reached(wanted)) return;
     progress_.revision = checkpoint->revision;
-    stop({});
+    confirm({.source = checkpoint->revision, .destination = found->destination_revision});
   }));
 }
 
@@ -125,6 +166,7 @@ void Mirror::displace_others() {
   auto done = [this](const Result<client::RangeResponse>& queue) {
     if (leadership_) return;
     if (!queue) return on_error(described("destination", queue.error()));
+    if (has_fence(*queue, options_.prefixes)) return on_error(promoted_copy());
     timer_.start(kDisplacePause, [this] { displace_others(); });
     const auto own = std::ranges::find(queue->kvs, session_.lease(), &client::KeyValue::lease);
     if (own == queue->kvs.end()) return;
@@ -139,16 +181,32 @@ void Mirror::displace_others() {
 
 // ---- The start of the copier
 
-// Two clusters may have the same id, so the key of the leadership shows whether both are one cluster.
+// Two clusters may have the same id, and the same ids of leases. So only a random value of the destination shows
+// whether both are one cluster.
 void Mirror::check_overlap() {
-  if (!options_.prefixes.overlap()) return copy();
-  const client::TxnRequest request{.compare = {leadership_->owns()},
-                                   .success = {{client::RangeRequest{.key = leadership_->key}}}};
+  if (!options_.prefixes.overlap()) return detect_loops();
+  const client::Compare own =
+      is_demoting() ? *overwritable_->fence
+                    : client::Compare::value(leadership_->key, client::CompareResult::Equal, candidate_value(options_));
+  const client::TxnRequest request{.compare = {own}, .success = {{client::RangeRequest{.key = own.key}}}};
   clusters_.source.txn(request, kRequestTimeout, attempt_->wrap([this](const Result<client::TxnResponse>& response) {
     if (!response && response.error().code != Code::Refused) return on_error(described("source", response.error()));
-    if (!response || !response->succeeded) return copy();
+    if (!response || !response->succeeded) return detect_loops();
     on_error({Code::Invalid, "the destination: it is the source, and the prefixes overlap; check --to"});
   }));
+}
+
+void Mirror::detect_loops() {
+  if (is_demoting()) return copy();
+  LoopDetector::Handlers handlers;
+  handlers.on_clear = [this] { copy(); };
+  handlers.on_error = [this](const Error& error) { on_error(error); };
+  handlers.on_denied = [this] {
+    if (has_warned_of_loops_) return;
+    has_warned_of_loops_ = true;
+    log_.warn("this mirror cannot detect a loop of mirrors; let it read {} in the source", kMirrorRecords);
+  };
+  loop_detector_.emplace(clusters_, *leadership_, options_.id, std::move(handlers));
 }
 
 void Mirror::copy() {
@@ -156,20 +214,34 @@ void Mirror::copy() {
     if (!found) return on_error(found.error());
     Result<Copier::Start> start = plan_start(*found);
     if (!start) return on_error(start.error());
-    Copier::Handlers handlers;
-    handlers.on_error = [this](const Error& error) { on_error(error); };
-    handlers.on_blocked = [this](const Error& error) {
-      if (!options_.once) return warn(error);
-      timer_.start(Duration::zero(), [this, error] { stop(error); });
+    if (options_.intent != Intent::Continue || found->stored.mod_revision == 0) return start_copier(*std::move(start));
+    auto proceed = [this, planned = *std::move(start)](const std::optional<std::string>& key) {
+      if (key) {
+        log_.warn(
+            "another client has written {} in the copy, and changes of the source replace such writes; a "
+            "failover needs --promote",
+            quoted_key(*key));
+      }
+      start_copier(planned);
     };
-    handlers.on_current = [this] {
-      if (!problem_.empty()) log_.info("the copy is up to date again");
-      problem_.clear();
-      options_.intent = Intent::Continue;
-      if (options_.once) stop({});
-    };
-    copier_ = std::make_unique<Copier>(clusters_, *std::move(start), progress_, log_, std::move(handlers));
+    find_foreign_write(clusters_, *found, attempt_->wrap(std::move(proceed)));
   }));
+}
+
+void Mirror::start_copier(Copier::Start start) {
+  Copier::Handlers handlers;
+  handlers.on_error = [this](const Error& error) { on_error(error); };
+  handlers.on_blocked = [this](const Error& error) {
+    if (!options_.once) return warn(error);
+    timer_.start(Duration::zero(), [this, error] { stop(error); });
+  };
+  handlers.on_current = [this] {
+    if (!problem_.empty()) log_.info("the copy is up to date again");
+    problem_.clear();
+    options_.intent = Intent::Continue;
+    if (options_.once) complete();
+  };
+  copier_ = std::make_unique<Copier>(clusters_, std::move(start), progress_, log_, std::move(handlers));
 }
 
 Result<Copier::Start> Mirror::plan_start(const Inspection& found) {
@@ -177,7 +249,7 @@ Result<Copier::Start> Mirror::plan_start(const Inspection& found) {
     log_.info("--overwrite is spent, because a mirror has written the copy since the start of this one");
     options_.intent = Intent::Continue;
   }
-  Copier::Start start{.leadership = leadership_->owns(), .found = found};
+  Copier::Start start{.leadership = right_to_write(), .found = found};
   if (options_.intent == Intent::Overwrite && overwritable_->is_foreign) {
     start.checkpoint = {.cluster = found.source.cluster_id, .prefix = options_.prefixes.source};
   } else {
@@ -189,6 +261,47 @@ Result<Copier::Start> Mirror::plan_start(const Inspection& found) {
     start.comparison_reason = found.stored.mod_revision == 0 ? "there is no checkpoint" : "the last one is unfinished";
   }
   return start;
+}
+
+// ---- The end of a mirror with `once`
+
+void Mirror::complete() {
+  if (progress_.comparisons == 0) {
+    return confirm({.source = progress_.revision, .destination = progress_.destination_revision});
+  }
+  if (!is_demoting()) return stop({});
+  copier_.reset();
+  remove_fence(clusters_.destination, right_to_write(),
+               attempt_->wrap([this](Result<> removed) { stop(std::move(removed)); }));
+}
+
+// Both revisions are fixed, so another mirror may take over meanwhile.
+void Mirror::confirm(Comparison::Revisions revisions) {
+  end_attempt();
+  verify(revisions, [this](const Findings& findings) {
+    if (findings.equal()) return stop({});
+    stop(fail(
+        Code::Invalid,
+        fmt::format("the destination: other clients have changed the copy, which differs from the source in keys "
+                    "such as {} ({} missing, {} different, {} extra); list them with --verify in place of "
+                    "--once, and replace them with --verify --repair",
+                    quoted_key(findings.examples.front().key), findings.missing, findings.different, findings.extra)));
+  });
+}
+
+void Mirror::verify(Comparison::Revisions revisions, Function<void(const Findings&)> done) {
+  auto judge = [this, done = std::move(done)](const Result<Findings>& findings) mutable {
+    if (findings) return done(*findings);
+    if (findings.error().code != Code::OutOfRange || compacted_verifications_ == kMostCompactedVerifications) {
+      return on_error(findings.error());
+    }
+    ++compacted_verifications_;
+    retry();
+  };
+  auto defer = [this, judge = std::move(judge)](Result<Findings> findings) mutable {
+    timer_.start({}, [judge = std::move(judge), findings = std::move(findings)]() mutable { judge(findings); });
+  };
+  verification_.emplace(clusters_, std::move(defer), log_, revisions);
 }
 
 // ---- Errors
@@ -203,17 +316,27 @@ void Mirror::on_error(const Error& error) {
   if (!on_end_) return;
   if (error.code == Code::Invalid || error.code == Code::Corrupt || options_.once) return stop(error);
   warn(error);
-  attempt_.reset();
-  copier_.reset();
-  if (leadership_) election_.resign(leadership_->ticket);
-  leadership_.reset();
+  retry();
+}
+
+void Mirror::retry() {
+  end_attempt();
   timer_.start(kPauseAfterError, [this] { begin(); });
 }
 
-void Mirror::stop(Result<> result) {
+void Mirror::end_attempt() {
   attempt_.reset();
   copier_.reset();
+  loop_detector_.reset();
+  verification_.reset();
   timer_.cancel();
+  if (ticket_) election_.resign(*ticket_);
+  ticket_.reset();
+  leadership_.reset();
+}
+
+void Mirror::stop(Result<> result) {
+  end_attempt();
   if (on_end_) std::exchange(on_end_, nullptr)(std::move(result));
 }
 

@@ -12,6 +12,8 @@
 #include "client/connection/election.h"
 #include "foundation/env/metrics.h"
 #include "recipes/mirror/copier.h"
+#include "recipes/mirror/loop_detector.h"
+#include "recipes/mirror/verification.h"
 
 namespace witan::mirror {
 
@@ -26,10 +28,12 @@ enum class Intent : uint8_t {
 
 struct Options {
   Prefixes prefixes;  // check() must accept them
-  std::string name;   // the value in the election
+  std::string name;   // shown in the election
   Duration ttl = seconds(10);
   Intent intent = Intent::Continue;
-  bool once = false;  // the mirror ends when the copy has all changes from before its start, and at any error
+  bool once = false;     // the mirror ends when the copy has all changes from before its start, and at any error
+  bool demotes = false;  // also overwrites a promoted copy, and ends its promotion; requires Overwrite and `once`
+  uint64_t id = 1;       // not 0; differs between all mirrors that could form a loop
 };
 
 class Mirror {
@@ -49,11 +53,17 @@ class Mirror {
   struct Overwritable {
     client::Revision stored_at = 0;  // the revision of the checkpoint; 0: none
     bool is_foreign = false;         // no mirror of this source could continue the copy
+    // Only for a demotion, which writes under the fence and not as a leader, so that a failure leaves the fence.
+    std::optional<client::Compare> fence;
   };
 
   // The steps of an attempt, in their order.
   // Inspects the clusters if the intent depends on their state before the election.
   void begin();
+  // Records the destination for Intent::Overwrite.
+  void plan_overwrite(const Inspection& found);
+  // Compares all keys without a write, so that a key that cannot fit leaves no mixture of both states.
+  void rehearse(const Inspection& found);
   // Reads whether other mirrors run.
   void read_election();
   // Waits for the leadership until `limit`.
@@ -64,15 +74,31 @@ class Mirror {
   void displace_others();
   // Refuses to copy a prefix into itself.
   void check_overlap();
-  // Inspects the clusters, and starts the copier.
+  // Continues when no other mirrors lead back to the source.
+  void detect_loops();
+  // Inspects the clusters, and warns of the writes of other clients.
   void copy();
+  void start_copier(Copier::Start start);
   // Applies the intent to the state of the copy.
   Result<Copier::Start> plan_start(const Inspection& found);
+  // Ends a mirror with `once` whose copier has all earlier changes.
+  void complete();
+  // Ends the mirror with a success only if the copy equals the source, because a checkpoint does not show the writes of
+  // other clients.
+  void confirm(Comparison::Revisions revisions);
 
+  // Runs a verification of this attempt. `done` runs in a later turn, so that it may end the attempt.
+  void verify(Comparison::Revisions revisions, Function<void(const Findings&)> done);
+  bool is_demoting() const { return overwritable_ && overwritable_->fence; }
+  // The condition of each write.
+  client::Compare right_to_write() const { return is_demoting() ? *overwritable_->fence : leadership_->owns(); }
   // Logs a problem, unless it was the last one.
   void warn(const Error& error);
   // Ends the attempt, and begins another one if that can help.
   void on_error(const Error& error);
+  void retry();
+  // Cancels the work of the attempt, and leaves the election.
+  void end_attempt();
 
   const Clusters clusters_;
   Options options_;  // a spent intent becomes Intent::Continue
@@ -87,9 +113,14 @@ class Mirror {
   std::optional<client::Place> leadership_;
   Progress progress_;
   std::unique_ptr<Copier> copier_;
+  std::optional<LoopDetector> loop_detector_;
+  std::optional<Verification> verification_;
+  int compacted_verifications_ = 0;
+  bool has_warned_of_loops_ = false;
   std::string problem_;  // the last one that was logged
   env::Timer timer_;
-  std::optional<Guard> attempt_;  // disables the callbacks of an attempt that has ended
+  std::optional<client::Ticket> ticket_;  // of the campaign of this attempt
+  std::optional<Guard> attempt_;          // disables the callbacks of an attempt that has ended
 };
 
 }  // namespace witan::mirror

@@ -4,12 +4,14 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <deque>
 #include <optional>
 #include <string>
 #include <utility>
 
 #include "client/connection/testing/fake_etcd.h"
+#include "recipes/mirror/promotion.h"
 #include "recipes/mirror/verification.h"
 
 namespace witan::mirror::mirror_test {
@@ -35,9 +37,11 @@ struct Process final : LogSink {
 class MirrorTest : public testing::Test {
  protected:
   Process& connect() { return processes_.emplace_back(loop_, source_, copy_, processes_.size() + 1); }
-  Process& start(Options options = {}) {
-    Process& process = connect();
-    options.prefixes = {"/a/", "/a/"};
+  Process& start(Options options = {}) { return start(source_, copy_, {"/a/", "/a/"}, std::move(options)); }
+  Process& start(FakeEtcd& from, FakeEtcd& to, Prefixes prefixes = {"/a/", "/a/"}, Options options = {}) {
+    Process& process = processes_.emplace_back(loop_, from, to, processes_.size() + 1);
+    options.prefixes = std::move(prefixes);
+    options.id = processes_.size();
     const auto on_end = [&process](Result<> result) {
       process.end = std::move(result);
       process.destination.api.close_sessions();
@@ -63,6 +67,21 @@ class MirrorTest : public testing::Test {
     }
     return result.value();
   }
+  Result<Checkpoint> promote_copy(const std::string& prefix = "/a/", Task meanwhile = [] {}) {
+    std::optional<Result<Checkpoint>> result;
+    Process& process = connect();
+    promote(process.destination.api, prefix, processes_.size(),
+            [&](Result<Checkpoint> last) { result = std::move(last); });
+    while (!result) {
+      meanwhile();
+      loop_.run_for(milliseconds(1));
+    }
+    return *result;
+  }
+  static Options demotion() { return {.intent = Intent::Overwrite, .once = true, .demotes = true}; }
+  int64_t refused_loops() const {
+    return std::ranges::count_if(processes_, [](const Process& one) { return one.error().contains("close a loop"); });
+  }
   void fill(int keys, size_t bytes = 1) {
     for (int i = 0; i < keys; ++i) source_.put("/a/" + std::to_string(i), std::string(bytes, 'x'));
   }
@@ -72,6 +91,7 @@ class MirrorTest : public testing::Test {
   env::testing::TestLoop loop_;
   FakeEtcd source_{loop_};
   FakeEtcd copy_{loop_};
+  FakeEtcd third_{loop_};  // all three have the same id
   std::deque<Process> processes_;
 };
 
@@ -311,6 +331,141 @@ TEST_F(MirrorTest, RepairDoesNotEraseTheCopyOfALostSource) {
   EXPECT_THAT(verify().value().obstacle, HasSubstr("has lost its data"));
   EXPECT_THAT(run({.intent = Intent::Repair, .once = true}).error(), HasSubstr("has lost its data"));
   EXPECT_TRUE(copy_has("/a/0"));
+}
+
+// ---- Failovers
+
+TEST_F(MirrorTest, NoMirrorWritesToAPromotedCopy) {
+  run();
+  run({.intent = Intent::Overwrite});
+  const auto change = [this] { source_.put("/a/x", std::to_string(source_.revision() + 1)); };
+  change();
+  settle();
+  EXPECT_THAT(promote_copy("/a").error().message, HasSubstr("it has copies at \"/a/\""));
+  copy_.fail_next("Txn", client::Fault::Slow);
+  copy_.fail_next("Txn", client::Fault::Slow);
+  const Checkpoint last = promote_copy("/a/", change).value();
+  EXPECT_EQ(copy_.find("/a/x")->value, std::to_string(last.revision));
+  copy_.put("/a/x", "after the failover");
+  change();
+  start();
+  start({.intent = Intent::Overwrite, .once = true});
+  run({.intent = Intent::Repair, .once = true});
+  for (const Process& process : processes_) {
+    EXPECT_TRUE(!process.mirror || process.error().contains("was promoted")) << process.log;
+  }
+  EXPECT_EQ(copy_.find("/a/x")->value, "after the failover");
+  EXPECT_EQ(promote_copy().value().revision, last.revision);
+}
+
+TEST_F(MirrorTest, DemotionThatCannotSucceedChangesNothing) {
+  run({.once = true});
+  ASSERT_TRUE(promote_copy());
+  copy_.put("/a/extra", "");
+  Process& reverse = start(copy_, source_);
+  settle();
+  const client::Revision before = copy_.revision();
+  EXPECT_THAT(run(demotion()).error(), HasSubstr("close a loop"));
+  reverse.mirror->stop({});
+  settle();
+  source_.erase("/a/extra");
+  source_.put("/a/large", std::string(3000, 'x'));
+  copy_.set_limits({.request_bytes = 2000});
+  EXPECT_THAT(run(demotion()).error(), HasSubstr("/a/large"));
+  EXPECT_EQ(copy_.revision(), before);
+
+  copy_.set_limits({});
+  EXPECT_EQ(run(demotion()).end, Result<>());
+  EXPECT_FALSE(copy_has("/a/extra"));
+  EXPECT_EQ(run({.once = true}).end, Result<>());
+}
+
+TEST_F(MirrorTest, PromotionAtAnyStepOfADemotionHolds) {
+  run({.once = true});
+  copy_.put("/a/x", "new");
+  for (int step = 0; step < 6; ++step) {
+    ASSERT_TRUE(promote_copy());
+    source_.put("/a/x", "old");
+    // The promotion overtakes one transaction after the first inspection.
+    for (int i = 0; i <= step; ++i) copy_.fail_next("Txn", client::Fault::None);
+    copy_.fail_next("Txn", client::Fault::Slow);
+    const Process& overtaken = start(demotion());
+    loop_.run_for(milliseconds(50));
+    ASSERT_TRUE(promote_copy());
+    copy_.put("/a/x", "new");
+    settle();
+    EXPECT_NE(overtaken.error(), "") << step;
+    EXPECT_THAT(run({.intent = Intent::Overwrite}).error(), HasSubstr("was promoted")) << step;
+    EXPECT_EQ(copy_.find("/a/x")->value, "new") << step;
+  }
+}
+
+TEST_F(MirrorTest, OnceFailsIfOtherClientsHaveMadeTheCopyDiffer) {
+  fill(2);
+  run({.once = true});
+  copy_.put("/a/extra", "");
+  fill(3);
+  EXPECT_THAT(run({.once = true}).error(), HasSubstr("/a/extra"));
+  source_.put("/a/extra", "");
+  EXPECT_EQ(run({.once = true}).end, Result<>());
+  run();
+  copy_.erase("/a/0");
+  EXPECT_THAT(run({.once = true}).error(), HasSubstr("1 missing"));
+}
+
+// ---- Loops
+
+TEST_F(MirrorTest, MirrorThatWouldCloseALoopEndsBeforeItWrites) {
+  source_.put("/a/x/own", "");
+  start(source_, copy_, {"/a/", "/b/"});
+  start(copy_, third_, {"/", "/c/"});
+  settle();
+  const Process& last = start(third_, source_, {"/c/b/", "/a/x/"}, {.intent = Intent::Overwrite});
+  settle();
+  EXPECT_THAT(last.error(), HasSubstr("close a loop"));
+  EXPECT_EQ(refused_loops(), 1);
+  EXPECT_EQ(last.mirror->progress().changes, 0u);
+}
+
+TEST_F(MirrorTest, MirrorsThatStartTogetherFormNoLoop) {
+  for (const int gap_ms : {0, 1, 3, 100, 1500, 2900}) {
+    const std::string prefix = '/' + std::to_string(gap_ms) + '/';
+    const int64_t earlier = refused_loops();
+    for (const auto& [from, to] : {std::pair{&third_, &source_}, {&copy_, &third_}, {&source_, &copy_}}) {
+      start(*from, *to, {prefix, prefix});
+      if (gap_ms > 0) loop_.run_for(milliseconds(gap_ms));
+    }
+    loop_.run_for(seconds(8));
+    EXPECT_GT(refused_loops(), earlier) << gap_ms;
+    const std::string key = checkpoint_key(prefix);
+    EXPECT_FALSE(source_.find(key) != nullptr && copy_.find(key) != nullptr && third_.find(key) != nullptr) << gap_ms;
+    for (Process& process : processes_) process.mirror->stop({});
+  }
+}
+
+TEST_F(MirrorTest, ChainsAndKeysThatReturnUnderAnotherPrefixAreNoLoop) {
+  source_.put("/a/x/1", "");
+  start(source_, copy_);
+  start(copy_, third_);
+  start(copy_, source_, {"/a/x/", "/a/y/"});
+  settle();
+  EXPECT_NE(third_.find("/a/y/1"), nullptr);
+  EXPECT_EQ(refused_loops(), 0);
+  start(third_, source_, {"/a/y/", "/a/x/"}, {.intent = Intent::Overwrite});
+  settle();
+  EXPECT_THAT(processes_.back().error(), HasSubstr("close a loop"));
+}
+
+TEST_F(MirrorTest, LoopThroughAMirrorWithoutFlowsIsFoundByTheIdsOfTheClusters) {
+  copy_.restore(1, 2);
+  const Process& mirror = run();
+  source_.put(checkpoint_key("/a/"), encode({.cluster = 2, .prefix = "/a/", .revision = 1}));
+  source_.put(election_name("/a/") + "/1", "released");
+  settle();
+  EXPECT_FALSE(mirror.end);
+  source_.put(checkpoint_key("/a/"), encode({.cluster = 2, .prefix = "/a/", .revision = 2}));
+  settle();
+  EXPECT_EQ(refused_loops(), 1);
 }
 
 }  // namespace witan::mirror::mirror_test

@@ -18,16 +18,29 @@ void count_difference(const Difference& difference, Findings& findings) {
     case Difference::Kind::Different: ++findings.different; break;
     case Difference::Kind::Extra: ++findings.extra; break;
   }
+  const auto bytes = [](const Change& write) { return write.key.size() + write.value->size(); };
+  if (difference.repair.value &&
+      (!findings.largest_write || bytes(difference.repair) > bytes(*findings.largest_write))) {
+    findings.largest_write = difference.repair;
+  }
   if (findings.examples.size() == Findings::kMostExamples) return;
   findings.examples.push_back({difference.kind, difference.repair.key});
 }
 
 }  // namespace
 
-Verification::Verification(Clusters clusters, Function<void(Result<Findings>)> done, Logger log)
+Verification::Verification(Clusters clusters, Function<void(Result<Findings>)> done, Logger log,
+                           std::optional<Comparison::Revisions> revisions)
     : clusters_(std::move(clusters)), done_(std::move(done)), log_(std::move(log)),
       next_report_(clusters_.loop().now() + kFirstReport), timer_(clusters_.loop()) {
-  read_state();
+  if (!revisions) {
+    read_state();
+    return;
+  }
+  attempt_ = kMostVerifications;
+  findings_.revisions = *revisions;
+  comparison_.emplace(clusters_, *revisions);
+  compare();
 }
 
 void Verification::read_state() {

@@ -35,14 +35,17 @@ struct Findings {
   uint64_t missing = 0;
   uint64_t different = 0;
   uint64_t extra = 0;
-  std::vector<Example> examples;  // the first differences
-  std::string obstacle;           // why no mirror and no repair can continue the copy; empty if they can
+  std::vector<Example> examples;        // the first differences
+  std::string obstacle;                 // why no mirror and no repair can continue the copy; empty if they can
+  std::optional<Change> largest_write;  // among those that would remove the differences
 };
 
 class Verification {
  public:
   // Calls `done` once, unless this object has ended. `done` must not destroy the object. Errors name their cluster.
-  Verification(Clusters clusters, Function<void(Result<Findings>)> done, Logger log);
+  // With `revisions`, compares these at once, and a compaction is the error OutOfRange.
+  Verification(Clusters clusters, Function<void(Result<Findings>)> done, Logger log,
+               std::optional<Comparison::Revisions> revisions = std::nullopt);
 
  private:
   // Reads the checkpoint and the revision of the source.

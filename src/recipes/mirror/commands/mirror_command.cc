@@ -17,8 +17,10 @@
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/connection_advice.h"
+#include "program/cli/terminal.h"
 #include "recipes/mirror/commands/mirror_report.h"
 #include "recipes/mirror/mirror.h"
+#include "recipes/mirror/promotion.h"
 
 namespace witan::cli {
 namespace {
@@ -27,11 +29,15 @@ constexpr std::string_view kMirrorHelp = R"(Examples:
   witan mirror /config/ --endpoints a:2379 --to b:2379
   witan mirror /config/ --to b:2379 --to-prefix /dc1/config/ --metrics-listen 127.0.0.1:9379
   witan mirror /config/ --endpoints a:2379 --to b:2379 --verify
+  witan mirror /config/ --to b:2379 --promote
 
 The source is at --endpoints; either cluster may be etcd. Several mirrors of one prefix elect the active one.
 The mirror deletes the keys below the destination's prefix that the source lacks.
 --verify only reads, also while mirrors run. It exits with 3 if the copy differs and is not repaired.
+--promote needs only the destination. It exits with 3 if the promoted copy may be incomplete.
 )";
+
+constexpr int kCopyDiffers = 3;  // as other commands that work and find a problem
 
 // One cluster as the mirror reaches it.
 struct MirrorEnd {
@@ -100,7 +106,7 @@ struct MirrorProcess {
     TRY(prefixes.check());
     sink =
         os::make_log_sink({.format = command.json ? os::LogFormat::Json : os::LogFormat::Text, .waiting_lines = 256});
-    TRY(source.open(loop, network, command.connection));
+    if (!arguments.has("--promote")) TRY(source.open(loop, network, command.connection));
     return destination.open(loop, network, TRY(destination_of(arguments)));
   }
   Logger log() const { return {sink.get(), "mirror"}; }
@@ -117,11 +123,14 @@ Result<mirror::Progress> mirror_until_end(const ClientCommand& command, const Ar
                                           mirror::Intent intent) {
   MirrorProcess process;
   TRY(process.open(command, arguments));
+  const bool demotes = arguments.has("--demote");
   const mirror::Options options{.prefixes = process.prefixes,
                                 .name = os::describe_host().name,
                                 .ttl = arguments.duration("--ttl", seconds(10)),
                                 .intent = intent,
-                                .once = arguments.has("--once") || intent == mirror::Intent::Repair};
+                                .once = arguments.has("--once") || intent == mirror::Intent::Repair || demotes,
+                                .demotes = demotes,
+                                .id = os::random_seed() | 1U};
   client::Api& destination = *process.destination.api;
   Result<> result;
   // The end of the session lets the next mirror take over at once.
@@ -168,9 +177,13 @@ int fail_mirror(const ClientCommand& command, const Arguments& arguments, std::s
 }
 
 int run_verification(const ClientCommand& command, const Arguments& arguments) {
-  constexpr int kCopyDiffers = 3;  // as other commands that work and find a problem
+  if (arguments.has("--demote")) return fail_usage("--verify does not go with --demote");
   if (arguments.has("--overwrite")) {
     return fail_usage("--verify does not go with --overwrite; use --verify --repair, or --overwrite --once");
+  }
+  for (const std::string_view flag : {"--ttl", "--metrics-listen"}) {
+    if (!arguments.has(flag) || arguments.has("--repair")) continue;
+    print_error(fmt::format("witan: warning: {} has no effect with --verify", flag));
   }
   const Result<mirror::Findings> findings = verify_copy(command, arguments);
   if (!findings) return fail_mirror(command, arguments, "verify the copy", findings.error());
@@ -185,14 +198,44 @@ int run_verification(const ClientCommand& command, const Arguments& arguments) {
   return kCopyDiffers;
 }
 
+Result<mirror::Checkpoint> promote_copy(const ClientCommand& command, const Arguments& arguments) {
+  Result<mirror::Checkpoint> result = fail(Code::Unknown, "it was stopped; repeat the command");
+  MirrorProcess process;
+  TRY(process.open(command, arguments));
+  const auto end = [&](Result<mirror::Checkpoint> checkpoint) {
+    result = std::move(checkpoint);
+    process.loop.stop();
+  };
+  mirror::promote(*process.destination.api, process.prefixes.destination, os::random_seed(), end);
+  const os::Signals signals(process.loop, [&](int /*number*/) { process.loop.stop(); });
+  process.loop.run();
+  return result;
+}
+
+int run_promotion(const ClientCommand& command, const Arguments& arguments) {
+  if (arguments.has("--verify") || arguments.has("--overwrite") || arguments.has("--demote")) {
+    return fail_usage("--promote does not go with --verify, --overwrite or --demote");
+  }
+  const Result<mirror::Checkpoint> last = promote_copy(command, arguments);
+  if (!last) return fail_mirror(command, arguments, "promote the copy", last.error());
+  const bool is_whole = last->has_reached(1);
+  const std::string state =
+      is_whole ? fmt::format("the last mirror left revision {} of the source", last->revision)
+               : "the last mirror was interrupted or lost its source, so the copy may mix two states; check its keys";
+  const int printed =
+      print_now(command.json ? wire::JsonObject().field("revision", last->revision).field("whole", is_whole).line()
+                             : fmt::format("promoted the copy: no mirror writes to it any more\n{}\n", state));
+  return printed != kDone || is_whole ? printed : kCopyDiffers;
+}
+
 int run_mirror(const Client& /*client*/, const ClientCommand& command, const Arguments& arguments) {
   if (arguments.has("--to") == arguments.has("--to-context"))
     return fail_usage("--to is required, or --to-context in its place");
+  if (arguments.has("--repair") && !arguments.has("--verify")) return fail_usage("--repair needs --verify");
+  if (arguments.has("--promote")) return run_promotion(command, arguments);
   if (arguments.has("--verify")) return run_verification(command, arguments);
-  if (arguments.has("--repair")) {
-    return fail_usage("--repair needs --verify");
-  }
-  const mirror::Intent intent = arguments.has("--overwrite") ? mirror::Intent::Overwrite : mirror::Intent::Continue;
+  const bool overwrites = arguments.has("--overwrite") || arguments.has("--demote");
+  const mirror::Intent intent = overwrites ? mirror::Intent::Overwrite : mirror::Intent::Continue;
   const Result<mirror::Progress> progress = mirror_until_end(command, arguments, intent);
   if (!progress) return fail_mirror(command, arguments, "mirror", progress.error());
   if (!command.json) {
@@ -220,6 +263,8 @@ CommandFamily mirror_command() {
       {"--once", Kind::Switch, "end when the copy has all earlier changes"},
       {"--verify", Kind::Switch, "compare the copy with the source, print the differences, and end"},
       {"--repair", Kind::Switch, "with --verify: remove the differences"},
+      {"--promote", Kind::Switch, "for a failover: let no mirror write to the copy any more, and end"},
+      {"--demote", Kind::Switch, "for a failback: as --overwrite --once, and undo --promote"},
       {"--ttl", Kind::Duration, "the time after which another mirror replaces a silent one (default 10s)", "DURATION",
        false, 1000},
       {"--metrics-listen", Kind::Name, "serve the lag and other metrics at /metrics", "ADDRESS"}};

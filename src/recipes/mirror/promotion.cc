@@ -1,0 +1,80 @@
+#include "recipes/mirror/promotion.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "recipes/mirror/clusters.h"
+
+namespace witan::mirror {
+namespace {
+
+// A success for a mistyped prefix would leave the real copy unprotected.
+Error no_copy_at(const std::string& prefix, const std::vector<client::KeyValue>& records) {
+  std::string others;
+  for (const std::string& copy : copies_in(records)) {
+    if (copy != prefix) others += (others.empty() ? "; it has copies at " : ", ") + quoted_key(copy);
+  }
+  return {Code::Invalid, fmt::format("the destination: no mirror has written to {}; check the cluster and the prefix{}",
+                                     quoted_key(prefix), others)};
+}
+
+// `records` should have the checkpoint. A busy mirror changes the checkpoint before the transaction arrives. So both
+// branches write the fence, and the second attempt meets no mirror.
+void write_marks(client::Api& destination, const std::string& prefix, uint64_t id,
+                 const std::vector<client::KeyValue>& records, client::Api::Done<Checkpoint> done) {
+  const std::string key = checkpoint_key(prefix);
+  const auto stored = std::ranges::find(records, key, &client::KeyValue::key);
+  if (stored == records.end()) return done(no_copy_at(prefix, records));
+  Result<Checkpoint> checkpoint = decode_checkpoint(stored->value);
+  if (!checkpoint) return done(described("destination", checkpoint.error()));
+  checkpoint->promoted = true;
+  // The keys of the candidates are hexadecimal numbers, which sort before the fence.
+  const client::DeleteRangeRequest candidates{.key = election_name(prefix) + '/', .range_end = fence_key(prefix)};
+  const client::PutRequest fence{.key = fence_key(prefix), .value = fmt::format("{:x}", id)};
+  const client::TxnRequest request{
+      .compare = {client::Compare::mod_revision(key, client::CompareResult::Equal, stored->mod_revision)},
+      .success = {{client::PutRequest{.key = key, .value = encode(*checkpoint)}}, {candidates}, {fence}},
+      .failure = {{client::RangeRequest{.key = key}}, {candidates}, {fence}},
+      .use_reserve = true};
+  auto written = [&destination, prefix, id, checkpoint,
+                  done = std::move(done)](const Result<client::TxnResponse>& response) mutable {
+    if (!response) return done(described("destination", response.error()));
+    if (response->succeeded) return done(std::move(checkpoint));
+    if (response->range(0) == nullptr)
+      return done(fail(Code::Unavailable, "the destination: the answer is incomplete"));
+    write_marks(destination, prefix, id, response->range(0)->kvs, std::move(done));
+  };
+  destination.txn(request, kRequestTimeout, std::move(written));
+}
+
+}  // namespace
+
+void promote(client::Api& destination, const std::string& prefix, uint64_t id, client::Api::Done<Checkpoint> done) {
+  auto mark = [&destination, prefix, id, done = std::move(done)](const Result<client::RangeResponse>& records) mutable {
+    if (!records) return done(described("destination", records.error()));
+    write_marks(destination, prefix, id, records->kvs, std::move(done));
+  };
+  destination.range(range_of(std::string(kMirrorRecords)), kRequestTimeout, std::move(mark));
+}
+
+void remove_fence(client::Api& destination, const client::Compare& fence, Function<void(Result<>)> done) {
+  const client::TxnRequest request{.compare = {fence}, .success = {{client::DeleteRangeRequest{.key = fence.key}}}};
+  auto removed = [done = std::move(done)](const Result<client::TxnResponse>& response) mutable {
+    if (!response) return done(described("destination", response.error()));
+    if (!response->succeeded) return done(promoted_copy());
+    done({});
+  };
+  destination.txn(request, kRequestTimeout, std::move(removed));
+}
+
+Error promoted_copy() {
+  return {
+      Code::Invalid,
+      "the destination: its copy was promoted for a failover, so no mirror may write there; only if the applications "
+      "use the source, and the destination has no write that you need, replace its keys with --demote"};
+}
+
+}  // namespace witan::mirror

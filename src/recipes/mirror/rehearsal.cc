@@ -1,0 +1,52 @@
+#include "recipes/mirror/rehearsal.h"
+
+#include <cstddef>
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace witan::mirror {
+
+// A server checks the size and the rights of both branches. The conditions are about as long as the real ones, and no
+// key has a negative version.
+void rehearse_write(const Clusters& clusters, const Change& change, const Checkpoint& checkpoint,
+                    Function<void(Result<>)> done) {
+  const std::string key = checkpoint_key(clusters.prefixes.destination);
+  const client::Compare never = client::Compare::version(key, client::CompareResult::Less, 0);
+  const client::TxnRequest request{.compare = {never, never},
+                                   .success = {{client::PutRequest{.key = change.key, .value = change.value.value()}},
+                                               {client::PutRequest{.key = key, .value = encode(checkpoint)}}}};
+  auto judge = [name = quoted_key(clusters.prefixes.original_of(change.key)),
+                done = std::move(done)](const Result<client::TxnResponse>& response) mutable {
+    if (response) return done({});
+    Error error = described("destination", response.error());
+    if (exceeded_limit(response.error()) == Limit::Bytes) {
+      error.message += fmt::format("; shorten the key {}, or raise --max-request-bytes of the destination", name);
+    }
+    error.message += "; nothing was changed";
+    done(error);
+  };
+  clusters.destination.txn(request, kRequestTimeout, std::move(judge));
+}
+
+void find_foreign_write(const Clusters& clusters, const Inspection& found,
+                        Function<void(std::optional<std::string>)> done) {
+  const client::Revision stored_at = found.stored.mod_revision;
+  client::TxnRequest request;
+  for (client::RangeRequest& range : first_key_requests(clusters.prefixes.destination)) {
+    range.min_mod_revision = stored_at + 1;
+    request.success.push_back({range});
+  }
+  auto find = [stored_at, done = std::move(done)](const Result<client::TxnResponse>& response) mutable {
+    for (size_t index = 0; response && index < response->responses.size(); ++index) {
+      const client::RangeResponse* const range = response->range(index);
+      if (range == nullptr || range->kvs.empty()) continue;
+      const client::KeyValue& first = range->kvs.front();
+      if (first.mod_revision > stored_at && !first.key.starts_with(kOwnKeys)) return done(first.key);
+    }
+    done(std::nullopt);
+  };
+  clusters.destination.txn(request, kRequestTimeout, std::move(find));
+}
+
+}  // namespace witan::mirror
