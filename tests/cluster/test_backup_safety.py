@@ -71,10 +71,13 @@ def test_emptied_cluster_with_its_old_id_keeps_the_backup_even_at_a_higher_revis
     put_keys(server, 10)
     report = backup(file, *source)
     assert "writes that the cluster has lost" in report["warnings"][0] and report["kept"].endswith(".2")
+    file.write_bytes(former)
+    assert harness.etcdctl(server.endpoint, "compact", "--physical", str(report["revision"])).code == 0
+    assert "writes that the cluster has lost" in backup(file, *source)["warnings"][0]
     server.kill()
     assert "kept" not in backup(file, "--data-dir", server.data_dir)
     server.start().wait_ready()
-    assert "kept" not in backup(file, *source) and kept(file) == [former, former]
+    assert "kept" not in backup(file, *source) and kept(file) == [former] * 3
 
 
 def test_backups_of_unknown_origin_and_of_other_formats_are_kept(make_cluster, tmp_path):

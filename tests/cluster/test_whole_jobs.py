@@ -93,7 +93,7 @@ def test_an_import_with_one_refused_entry_overwrites_nothing(app):
 
 def test_an_export_without_the_right_to_all_entries_says_so(app):
     assert "may be incomplete" in app.run("witan consul kv export")
-    assert "warning" not in app.run("witan consul kv export app/")
+    assert app.execute("witan", "consul", "kv", "export", "app/").stderr.startswith("witan: note: it is unknown")
 
 
 def test_a_command_names_the_limits_and_policies_that_it_removes(recommended):

@@ -39,7 +39,7 @@ std::vector<env::Address> MoveCheck::former_addresses(MemberId member) const {
   std::vector<env::Address> addresses;
   const PeerRecord* const record = context_.find(member);
   if (record == nullptr) return addresses;
-  if (!record->addresses.empty()) addresses.push_back(record->addresses.back());
+  if (!record->addresses.empty()) addresses.push_back(record->addresses.back());  // the newest one
   const auto last = last_addresses_.find(member);
   if (last != last_addresses_.end() && std::ranges::count(addresses, last->second) == 0)
     addresses.push_back(last->second);
@@ -50,7 +50,8 @@ std::vector<env::Address> MoveCheck::former_addresses(MemberId member) const {
 bool MoveCheck::is_credible(const Hello& hello, const std::optional<env::Address>& seen_at) const {
   const Incarnations known = incarnations_of(hello.member);
   if (hello.incarnation == known.believed) return true;
-  if (hello.incarnation == known.unopposed && known.unopposed_until >= context_.loop.now()) return true;
+  if (hello.incarnation == known.unopposed && known.unopposed_until && *known.unopposed_until >= context_.loop.now())
+    return true;
   return std::ranges::all_of(former_addresses(hello.member),
                              [&](const env::Address& former) { return former == seen_at; });
 }
@@ -75,6 +76,7 @@ void MoveCheck::forget(MemberId member) {
 void MoveCheck::find_original(MemberId member, uint64_t incarnation, OriginalCallback done) {
   constexpr size_t kMostProbes = 256;  // all members of the largest cluster can move at once
   constexpr size_t kMostWaiters = 16;  // a process has three connections in each direction, and may retry them
+  // Above a limit `done` never runs, so its connection ends at the timeout of the handshake, and is tried again.
   const ProbeKey key{member, incarnation};
   if (!probes_.contains(key) && probes_.size() < kMostProbes) start_probe(key);
   const auto probe = probes_.find(key);

@@ -66,10 +66,17 @@ Result<int> print_key_names(const ConsulClient& client, ConsulUrl url, const GoF
 // A listing omits the entries that the caller may not read, but the read of one such entry is denied. So a name that
 // only a rule for the whole prefix covers shows whether the caller has such a rule.
 void warn_of_partial_export(const ConsulClient& client, const std::string& prefix) {
-  const Result<ConsulAnswer> probe = client.call("GET", ConsulUrl("kv/" + prefix + "~export"));
-  if (probe || http::consul_status(probe.error()) != 403) return;
-  print_error(fmt::format(
-      "witan: warning: you may not read all entries with the prefix '{}', so the export may be incomplete", prefix));
+  const auto is_denied = [&](const std::string& path) {
+    const Result<ConsulAnswer> probe = client.call("GET", ConsulUrl(path));
+    return !probe && http::consul_status(probe.error()) == 403;
+  };
+  if (is_denied("kv/" + prefix + "~export")) {
+    print_error(fmt::format(
+        "witan: warning: you may not read all entries with the prefix '{}', so the export may be incomplete", prefix));
+  } else if (is_denied("acl/policies")) {
+    // No answer shows a denial inside the prefix, and this caller cannot look one up.
+    print_error("witan: note: it is unknown whether a narrower rule hides entries from you");
+  }
 }
 
 // Lets the server judge the name of each entry, the right to write it, and the largest value. The condition of these

@@ -63,9 +63,7 @@ class SwitchReader {
   }
 
   Result<> read_switch(CLI::Option& option) {
-    // A server still starts with an empty value, unless that value would remove a protection.
-    const bool is_unsafe = words_[at_] == "--insecure-peers=" || words_[at_] == "--allow-plain-clients=";
-    if (is_switch_of_server(option) && !is_unsafe) return {};
+    if (is_switch_of_server(option)) return {};
     const std::string name = option.get_name();
     is_on_[name] = TRY(value_of_switch(words_[at_]));
     switch_at_[at_] = words_[at_] = name;

@@ -177,7 +177,7 @@ TEST(Switches, OnlyAClearValueIsOn) {
     EXPECT_EQ(yes(wrong), fmt::format("witan: {}: expected true or false\n", wrong));
   }
   EXPECT_NE(state_of(parse("-- undo /a --yes=false"), "--yes"), "on");
-  for (const char* line : {"del /a --prefix=", "recover --yes=", "serve --insecure-peers=", "serve --spare=maybe"}) {
+  for (const char* line : {"del /a --prefix=", "recover --yes=", "serve --spare=maybe"}) {
     EXPECT_EQ(parse(line).exit_code, 2) << line;
   }
 }

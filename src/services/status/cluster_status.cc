@@ -103,6 +103,11 @@ void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>&
   std::set<std::string> errors;  // a set, because all members report the same alarms
   for (const MemberStatus& member : cluster.members) {
     const std::string name = name_of(member);
+    const bool has_cluster_file = member.trust.has_value();
+    if (member.other_cluster && has_cluster_file) {
+      out.push_back(fmt::format("{} is no member of this cluster: {}; see docs/operate/copies.md", name, member.error));
+      continue;
+    }
     if (member.other_cluster) {
       out.push_back(
           fmt::format("{} is no member of this cluster: {}. Members of a new cluster need the same "
@@ -291,7 +296,9 @@ const MemberStatus* ClusterStatus::leader() const {
 
 uint64_t ClusterStatus::lag(const MemberStatus& member) const {
   uint64_t committed = 0;
-  for (const MemberStatus& other : members) committed = std::max(committed, other.committed);
+  for (const MemberStatus& other : members) {
+    if (!other.other_cluster) committed = std::max(committed, other.committed);
+  }
   return committed - std::min(committed, member.applied);
 }
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "foundation/base/check.h"
+
 namespace witan::node {
 
 // Only addresses that this member has chosen count, because a drill has the key too, and could otherwise end
@@ -21,6 +23,7 @@ void Succession::consider(const Inquiry& inquiry, const raft::Configuration& mem
 
 bool Succession::replaces_own_cluster(const founding::ServerReport& other) const {
   const founding::ServerReport& own = options_.own;
+  CHECK(own.lineage.has_value(), "every member of this release has a lineage");
   if (!other.lineage || other.cluster_id == own.cluster_id || other.cluster_id == options_.ignored_successor)
     return false;
   // Ids have precedence over times, which come from the clocks of different machines.
@@ -37,6 +40,8 @@ bool Succession::outlives_successor(const founding::ServerReport& fellow, Instan
   if (fellow.serves()) return true;
   // The quorum may lack only this member, because the mistaken recovery has taken another one. So the last service
   // counts, if it is younger than the successor. Each age is a difference on one machine's clock.
+  //   a real loss:  last service ... recovery ... now
+  //   a mistake:    recovery ... last service ... now
   const int64_t successor_age_ms = std::max(successor_->clock.ms - successor_->lineage->begun.ms,
                                             successor_->served.value_or(founding::ServedSpan()).first_ago_ms);
   // A leader notices the loss of its quorum within two election timeouts, and a follower its end within two more.

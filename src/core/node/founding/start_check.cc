@@ -39,7 +39,8 @@ std::string advice_for_predecessor(const Options& options, uint64_t own_cluster,
       "a recovery or restore has replaced the cluster {0:x} of this server by the cluster {1:x}, so this server "
       "neither "
       "votes nor serves. To join the new cluster, stop this server, move {2} away, and start it again. If the new "
-      "cluster is the mistake, stop its servers (one is at {3}), and restart this server with --ignore-successor {1:x}",
+      "cluster is the mistake, stop its servers (one is at {3}), move their data directories away, and restart this "
+      "server with --ignore-successor {1:x}",
       own_cluster, successor.cluster_id, options.data_dir, successor.self.address);
 }
 

@@ -3,7 +3,8 @@
 // The member asks its own recorded address, its peers and its seeds. Three findings keep the member from running:
 // * Another process runs as this member, and this one is not at its recorded address. This directory is then a copy. It
 //   gets a mark, so that it does not take the place at the original's next restart (core M19).
-// * Another process runs as this member, but this one is at its recorded address. The member waits for that to end.
+// * Another process runs as this member elsewhere, and this one is at its recorded address. The member waits for the
+//   end of that process.
 // * A successor has replaced the cluster (core M20).
 #pragma once
 

@@ -57,6 +57,15 @@ class RecordWalk {
   std::string window_;
 };
 
+// The creation of a key outlasts compactions. A time above `newest_ms` is from the clock of an imported ZooKeeper.
+bool is_created_again(const RecordWalk::Record& key, const Origin& earlier, int64_t newest_ms) {
+  constexpr uint32_t kCreateRevisionField = 2;
+  constexpr uint32_t kCreatedField = 6;
+  const auto created_ms = static_cast<int64_t>(key.number(kCreatedField));
+  const auto revision = static_cast<int64_t>(key.number(kCreateRevisionField));
+  return revision <= earlier.revision && earlier.stamp_ms < created_ms && created_ms <= newest_ms;
+}
+
 Result<Origin> origin_in_database(env::File& file) {
   const uint64_t size = TRY(file.size());
   const BoltReader database = TRY(BoltReader::open(file, size));
@@ -105,10 +114,12 @@ Result<Origin> origin_of_snapshot(env::File& file) {
 Result<bool> repeats_revision(env::File& backup, const Origin& earlier) {
   constexpr uint32_t kRevisionField = 1;
   constexpr uint32_t kStampField = 2;
+  const Origin own = TRY(origin_of_backup(backup));
   RecordWalk walk(backup);
   while (true) {
     const RecordWalk::Record record = TRY(walk.next());
     if (record.type == store::RecordType::End) return false;
+    if (record.type == store::RecordType::Key && is_created_again(record, earlier, own.stamp_ms)) return true;
     if (record.type != store::RecordType::Batch) continue;
     const auto revision = static_cast<int64_t>(record.number(kRevisionField));
     const auto stamp_ms = static_cast<int64_t>(record.number(kStampField));

@@ -133,7 +133,7 @@ void rehearse_restore(Site& site) {
   }
 }
 
-// Of five members, one keeps running in the old cluster, because the operator has forgotten it.
+// With five members, one keeps running in the old cluster, because the operator has forgotten it.
 void return_old_majority(Site& site) {
   site.note("fault: old majority returned");
   const size_t supervised = std::exchange(site.supervised, 0);
