@@ -171,6 +171,7 @@ ROUTES = {
 NOT_SERVED = [
     *("PUT internal/" + name for name in ("agent/report", "agent/publish", "agent/leave", "agent/sign", "server/join")),
     *("PUT internal/datacenter/" + name for name in ("hello", "select", "intermediate")),
+    "GET internal/datacenter/position",
     "GET internal/datacenter/replica",
     *("GET internal/" + name for name in ("agent/endpoints", "agent/extract", "agent/rights", "server/report")),
     "PUT internal/agent/trial", "PUT internal/agent/certificate", "GET coordinate/node/",

@@ -27,7 +27,7 @@ placement::LocatedHolder locate_holder(const placement::Board& board, const plac
   return located;
 }
 
-// The command that makes a strict partition go on without the data for which the partition waits or has stopped.
+// The command that makes a strict partition go on without the data for which the partition has stopped.
 std::string loss_command(const placement::Board& board, placement::PartitionId partition) {
   return fmt::format("`witan placement set {} --accept-data-loss {}`", shell_word(board.keys().name()), partition);
 }
@@ -52,18 +52,16 @@ std::string waiting_text(const placement::Board& board, placement::PartitionId p
     return fmt::format("{}: {}", obstacle, stop_remedy(board, partition, *holders->versions));
   }
   if (!waits_for_holders(board, board.partitions()[partition], view)) return {};
-  const std::string accept = fmt::format("accept the loss of data ({})", loss_command(board, partition));
-  if (!obstacle.empty()) {
-    return fmt::format("{}: start the missing holders, repair and restart the others, or {}", obstacle, accept);
-  }
-  if (!holders) return "the record of its holders is missing or unreadable: put the value back, or " + accept;
+  if (!obstacle.empty())
+    return obstacle + ": start the missing holders, repair and restart the others, or accept the loss of data";
+  if (!holders) return "the record of its holders is missing or unreadable: put the value back, or accept the loss";
   std::vector<std::string> causes;
   causes.reserve(holders->current.size());
   for (const placement::Holder& holder : holders->current) {
     causes.push_back(fmt::format("{} {}", holder.id, hindrance_of(holder, board.participants(), board.definition())));
   }
   return fmt::format("no holder can serve ({}): bring a holder back, or {}", fmt::join(causes, ", "),
-                     board.definition().is_strict() ? accept : "wait for the end of the delay");
+                     board.definition().is_strict() ? "accept the loss of data" : "wait for the end of the delay");
 }
 
 std::string skipped_text(const placement::Board& board, const placement::PartitionView& view) {
