@@ -9,6 +9,8 @@ from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.by import By
 from selenium.webdriver.support.expected_conditions import alert_is_present
 
+import harness
+
 PATIENCE_S = 45
 FLAGS = (
     "--headless --no-sandbox --disable-gpu --disable-quic --no-first-run --disable-background-networking"
@@ -98,8 +100,10 @@ def started(profile):
     for flag in (*FLAGS, only_loopback, f"--user-data-dir={profile}"):
         options.add_argument(flag)
     options.ignore_local_proxy_environment_variables()
-    driver = webdriver.Chrome(service=Service("/usr/bin/chromedriver"), options=options)
+    port = harness.Port()  # Selenium does not reserve the port that it chooses, so another test could take that port
+    driver = webdriver.Chrome(service=Service("/usr/bin/chromedriver", port=port.number), options=options)
     try:
         yield Browser(driver)
     finally:
         driver.quit()
+        port.release()
