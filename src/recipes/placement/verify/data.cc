@@ -47,7 +47,9 @@ std::vector<Violation> check_placement_data(const std::vector<PartitionWrites>& 
     for (const PartitionWrites::Copy& copy : history.copies) check_copy(partition, history, copy, findings);
     if (history.old_disk_can_be_alone) check_overwrites(partition, history, findings);
     if (history.has_stopped && history.timeouts.empty() && history.rolled_back.empty()) {
-      findings.add("stop", fmt::format("partition {} has stopped, although no write was lost", partition));
+      findings.add(
+          "stop", fmt::format("partition {} has stopped, although no write was lost", partition),
+          {fmt::format("{} acknowledged writes, no timeout, and no disk that went back", history.acknowledged.size())});
     }
     for (const Instant told : history.told_new) {
       if (history.acknowledged.empty() || told <= history.acknowledged.front().when) continue;
