@@ -22,4 +22,9 @@ namespace witan {
 // outages are each reported at most once a minute. A client with wrong addresses or options reports its error once.
 [[nodiscard]] WITAN_API Watch watch_troubles(const Client& client, std::function<void(const Error&)> on_trouble);
 
+// Lets the long-lived objects of the client wait, instead of ending with an error, while a right is missing, the
+// credentials are rejected or a quota is full. Call it before the objects are created, and log their reasons with
+// watch_troubles(). Single calls still fail, and a lost lock stays lost.
+WITAN_API void keep_trying(const Client& client);
+
 }  // namespace witan

@@ -5,12 +5,12 @@ witan_module(
           instance_set.cc
           service_index.cc session.cc table.cc watch.cc watch_stream.cc
           pager.cc rejections.cc server_version.cc state_proof.cc troubles.cc view_watch.cc releases.cc
-          guarded_service.cc instance_file.cc denial.cc error_kind.cc
+          guarded_service.cc instance_file.cc denial.cc error_kind.cc resumption.cc
   HEADERS api.h backoff.h cache.h channel.h counter.h election.h group.h listing.h login.h messages.h mutex.h queue.h
           followed_service.h held_keys.h picker.h registration.h registry.h instance_set.h service_index.h
           batcher.h names.h range_follower.h session.h slices.h table.h testing/fake_etcd.h watch.h watch_stream.h
           grpc_timeout.h pager.h rejections.h server_version.h state_proof.h troubles.h view_watch.h releases.h busy.h
-          guarded_service.h instance_file.h denial.h error_kind.h
+          guarded_service.h instance_file.h denial.h error_kind.h resumption.h
   TESTS api_test.cc cache_test.cc channel_test.cc counter_test.cc election_test.cc group_test.cc listing_test.cc
         login_test.cc messages_test.cc queue_test.cc session_test.cc table_test.cc
         held_keys_test.cc picker_test.cc registry_test.cc watch_stream_test.cc watch_test.cc

@@ -13,6 +13,7 @@
 #include "client/connection/login.h"
 #include "client/connection/messages.h"
 #include "client/connection/releases.h"
+#include "client/connection/resumption.h"
 #include "client/connection/troubles.h"
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
@@ -109,6 +110,7 @@ class Api {
   WatchStream& watch_stream() const { return *watch_stream_; }  // used by Watch
   Login* login() const { return login_.get(); }                 // null without a user
   Troubles& troubles() { return troubles_; }
+  Resumption& resumption() { return resumption_; }
   Releases& releases() { return releases_; }
   // The highest revision in any response so far. A state with a lower revision is stale.
   Revision revision() const { return revision_; }
@@ -194,6 +196,7 @@ class Api {
   bool reading_revision_ = false;
   std::unique_ptr<Login> login_;
   Troubles troubles_{loop_};
+  Resumption resumption_;
   const std::unique_ptr<WatchStream> watch_stream_;
   Releases releases_{loop_};
   Guard guard_;

@@ -15,6 +15,7 @@ struct ErrorText {
 // errors of their package "auth" untranslated.
 constexpr ErrorText kErrorTexts[] = {
     {ErrorKind::TooManyOperations, "etcdserver: too many operations"},
+    {ErrorKind::TooManyRequests, "etcdserver: too many requests"},
     {ErrorKind::RequestTooLarge, "etcdserver: request is too large"},
     {ErrorKind::MessageTooLarge, "received message larger than max"},
     {ErrorKind::MessageTooLarge, "received message after decompression larger than max"},

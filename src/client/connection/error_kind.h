@@ -16,6 +16,7 @@ enum class ErrorKind : uint8_t {
 
   // Limits
   TooManyOperations,
+  TooManyRequests,
   RequestTooLarge,   // above --max-request-bytes
   MessageTooLarge,   // a request or response is above the fixed limit of gRPC
   NoSpace,           // the quota of the cluster

@@ -29,4 +29,8 @@ Watch watch_troubles(const Client& client, std::function<void(const Error&)> on_
   return library::Access::watch(std::make_shared<library::WatchState>(engine, cancelled, std::move(subscribe)));
 }
 
+void keep_trying(const Client& client) {
+  library::Access::engine(client)->post([](client::Api& api) { api.resumption().keep_trying(); });
+}
+
 }  // namespace witan

@@ -1,0 +1,45 @@
+// Resumption: decides for every long-lived object of a client whether the object waits after an error, or ends.
+//
+//   setback    while the object starts    after it has run    with keep_trying()
+//   Outage     waits                      waits               waits
+//   Limit      ends                       waits               waits
+//   Access     ends                       ends                waits
+//   Fault      ends                       ends                ends
+//
+// The first two columns end objects whose cause may pass, because programs of the releases rely on these errors. An
+// object that cannot report an end, such as a session or a cache, always waits. The rule does not cover single calls.
+#pragma once
+
+#include <cstdint>
+
+#include "foundation/base/result.h"
+
+namespace witan::client {
+
+enum class Setback : uint8_t {
+  Outage,  // no answer, no leader, an overload, or the hold after a restore
+  Limit,   // a full quota, or another limit that an operator can raise
+  Access,  // a missing right, or a rejected password, token or certificate
+  Fault,   // the same request would fail again, whatever an operator grants
+};
+
+// Classifies the error of a request to the cluster. Callers first handle the errors that belong to their own protocol,
+// such as an ended lease, a compacted revision or a closed session.
+Setback setback_of(const Error& error);
+
+// An object runs once the cluster has accepted the object for the first time.
+enum class Life : uint8_t { Starting, Running };
+
+class Resumption {
+ public:
+  void keep_trying() { keeps_trying_ = true; }
+  bool keeps_trying() const { return keeps_trying_; }
+
+  // Whether the object repeats its step after a pause (Backoff). Otherwise the object ends with the error.
+  bool waits(const Error& error, Life life) const;
+
+ private:
+  bool keeps_trying_ = false;
+};
+
+}  // namespace witan::client
