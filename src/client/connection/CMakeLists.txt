@@ -15,7 +15,7 @@ witan_module(
         login_test.cc messages_test.cc queue_test.cc session_test.cc table_test.cc
         held_keys_test.cc picker_test.cc registry_test.cc watch_stream_test.cc watch_test.cc
         deadline_test.cc rejections_test.cc view_watch_test.cc releases_test.cc guarded_service_test.cc
-        error_kind_test.cc
+        error_kind_test.cc resumption_test.cc
   DEPS foundation/base foundation/env foundation/wire services/registry
   LIBS absl::flat_hash_set absl::strings
   TEST_LIBS witan_fake_etcd

@@ -205,6 +205,7 @@ void Cache::hurry() {
 
 void Cache::fail_waiters(const Error& error) {
   if (on_refusal_) on_refusal_(error);
+  if (resumes_waits_ && api_.resumption().waits(error, Life::Starting)) return;
   std::vector<WaitId> all;
   for (const auto& [id, waiter] : waiters_) all.push_back(id);
   for (const WaitId id : all) finish_waiter(id, error);

@@ -66,6 +66,8 @@ class Cache {
   //   others   the servers refuse to let this client read the range. The cache keeps trying
   using WaitId = uint64_t;  // never reused within a cache
   WaitId wait_for(Revision revision, Instant limit, Function<void(Result<>)> done);
+  // From now on, the waits continue after each refusal for which Resumption::waits() holds.
+  void resume_waits() { resumes_waits_ = true; }
   // Destroys the callback without a call. Ignores waits that have ended.
   void stop_waiting(WaitId id);
   // Calls `notify` each time that the servers refuse to let this client read or watch the range.
@@ -137,6 +139,7 @@ class Cache {
 
   std::map<WaitId, Waiter> waiters_;
   WaitId last_waiter_ = 0;
+  bool resumes_waits_ = false;
 };
 
 }  // namespace witan::client

@@ -47,8 +47,8 @@ void Observer::read() {
 
 void Observer::on_read(const Result<RangeResponse>& response) {
   if (!response) {
-    const Code code = response.error().code;
-    if (code != Code::Unavailable && code != Code::Unknown) return end(response.error());
+    const Life life = reported_ ? Life::Running : Life::Starting;
+    if (!api_.resumption().waits(response.error(), life)) return end(response.error());
     timer_ = api_.loop().call_at(api_.loop().now() + api_.pause(backoff_), [this] { read(); });
     return;
   }
@@ -72,7 +72,7 @@ void Observer::watch(std::string key, std::string range_end, Revision start) {
     end(end_of_watch.error);
   };
   watch_ = std::make_unique<Watch>(
-      api_, WatchOptions{.key = std::move(key), .range_end = std::move(range_end), .start = start},
+      api_, WatchOptions{.key = std::move(key), .range_end = std::move(range_end), .start = start, .resumes = true},
       std::move(handlers));
 }
 

@@ -62,7 +62,7 @@ struct Leader {
 class Observer {
  public:
   // `api` must outlive the observer. `on_change` runs on the loop and may destroy the observer. `on_error` runs at most
-  // once, as the last callback, if the servers refuse the observation.
+  // once, as the last callback, if the servers refuse the observation and Resumption::waits() does not hold.
   Observer(Api& api, const std::string& name, Function<void(std::optional<Leader>)> on_change,
            Function<void(Error)> on_error);
   ~Observer();

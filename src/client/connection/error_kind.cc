@@ -16,6 +16,7 @@ struct ErrorText {
 constexpr ErrorText kErrorTexts[] = {
     {ErrorKind::TooManyOperations, "etcdserver: too many operations"},
     {ErrorKind::TooManyRequests, "etcdserver: too many requests"},
+    {ErrorKind::TooManyWatchers, "witan: this user has too many watchers"},
     {ErrorKind::RequestTooLarge, "etcdserver: request is too large"},
     {ErrorKind::MessageTooLarge, "received message larger than max"},
     {ErrorKind::MessageTooLarge, "received message after decompression larger than max"},

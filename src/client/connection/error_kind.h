@@ -17,6 +17,7 @@ enum class ErrorKind : uint8_t {
   // Limits
   TooManyOperations,
   TooManyRequests,
+  TooManyWatchers,   // of one user
   RequestTooLarge,   // above --max-request-bytes
   MessageTooLarge,   // a request or response is above the fixed limit of gRPC
   NoSpace,           // the quota of the cluster

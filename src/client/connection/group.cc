@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "client/connection/error_kind.h"
 #include "foundation/base/planted.h"
 
 namespace witan::client {
@@ -39,11 +40,6 @@ void apply(const std::string& prefix, const Event& event, std::vector<GroupMembe
   members.insert(place, *std::move(member));
 }
 
-// NotFound: the lease has ended. OutOfRange: the revision of a read was compacted.
-bool may_succeed_later(const Error& error) {
-  return is_passing(error) || error.code == Code::NotFound || error.code == Code::OutOfRange;
-}
-
 }  // namespace
 
 Group::Group(Api& api, const std::string& name, Handlers handlers)
@@ -57,7 +53,7 @@ Group::Group(Api& api, const std::string& name, GroupEntry entry, Handlers handl
   // The handlers run later, because a handler may destroy the session and a listener must not.
   const auto on_refused = [this](const Error& error) {
     api_.loop().post(guard_.wrap([this, error] {
-      if (joins()) end(error);
+      if (joins() && !waits_after(error)) end(error);
     }));
   };
   listener_ = session_->listen({.on_lost = [this](LeaseId) { api_.loop().post(guard_.wrap([this] { notify(); })); },
@@ -115,12 +111,16 @@ void Group::proceed() {
   if (watch_ == nullptr || own_.value != value()) write(lease);
 }
 
-// Proceeds without waiting for earlier requests, such as those with an old lease.
-void Group::restart() {
+void Group::drop_requests() {
   ++step_;
   pager_.reset();
   api_.loop().cancel(std::exchange(timer_, 0));
   busy_ = false;
+}
+
+// Proceeds without waiting for earlier requests, such as those with an old lease.
+void Group::restart() {
+  drop_requests();
   proceed();
 }
 
@@ -147,7 +147,6 @@ void Group::on_page(const Result<RangeResponse>& page, Instant sent) {
   }
   if (page->more) return;
   busy_ = false;
-  if (!joins()) backoff_.reset();
   adopt(sent);
 }
 
@@ -182,8 +181,15 @@ void Group::on_write(const TxnResponse& response, std::string written, Instant s
 }
 
 void Group::on_failure(const Error& error) {
-  if (!may_succeed_later(error)) return end(error);
+  // NotFound: the lease has ended. OutOfRange: the revision of a read was compacted. Exhausted: also for data that is
+  // too large, because update() can replace the data.
+  const bool next_request_differs =
+      error.code == Code::NotFound || error.code == Code::OutOfRange || error.code == Code::Exhausted;
+  if (!next_request_differs && !waits_after(error)) return end(error);
   if (error.code == Code::NotFound && joins()) session_->check(own_.lease);
+  // A member that may not read the group would keep its share of an outdated view.
+  const bool has_key = joins() && own_.mod_revision != 0;
+  if (has_key && error_kind(error) == ErrorKind::PermissionDenied) session_->give_up(own_.lease);
   retry();
 }
 
@@ -207,6 +213,7 @@ void Group::adopt(Instant sent) {
 }
 
 void Group::on_batch(const ViewBatch& batch) {
+  if (!joins()) backoff_.reset();
   confirmed_ = batch.confirmed.value_or(confirmed_);
   if (batch.events.empty()) return;
   for (const Event& event : batch.events) {
@@ -222,7 +229,10 @@ void Group::on_batch(const ViewBatch& batch) {
 
 void Group::on_watch_end(const ViewEnd& end_of_watch) {
   watch_.reset();
-  if (end_of_watch.reason == ViewEnd::Reason::Refused) return end(end_of_watch.error);
+  if (end_of_watch.reason == ViewEnd::Reason::Refused) {
+    drop_requests();
+    return on_failure(end_of_watch.error);
+  }
   if (end_of_watch.reason == ViewEnd::Reason::Restored) own_ = {};
   // A write in progress may be older than the view, so its revision must not number the next view.
   restart();
@@ -245,10 +255,8 @@ void Group::notify() {
 }
 
 void Group::end(Error error) {
+  drop_requests();
   busy_ = true;
-  ++step_;
-  api_.loop().cancel(std::exchange(timer_, 0));
-  pager_.reset();
   watch_.reset();
   if (joins()) {
     session_->unlisten(listener_);

@@ -70,7 +70,7 @@ class Group {
  public:
   struct Handlers {
     Function<void()> on_change;    // view() or self() has changed. May destroy the group
-    Function<void(Error)> on_end;  // the servers refuse the group. The last callback; may destroy the group
+    Function<void(Error)> on_end;  // after a refusal (Resumption). The last callback; may destroy the group
   };
 
   // Observes the group without joining it. `api` must outlive the group.
@@ -112,9 +112,14 @@ class Group {
   bool joins() const { return session_ != nullptr && !session_->closed(); }
   std::string value() const { return entry_.address + "\n" + entry_.data; }
 
+  // A full quota delays even the first join, so the group always counts as running.
+  bool waits_after(const Error& error) const { return api_.resumption().waits(error, Life::Running); }
+
   template <class Next>
   auto then(Next next);
   void proceed();
+  // Ignores the requests that are under way, and ends the backoff.
+  void drop_requests();
   void restart();
   void retry();
   // Reads all keys at `revision` (0: the latest), which has all changes that were acknowledged before `sent`.

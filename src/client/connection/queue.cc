@@ -11,6 +11,7 @@
 
 #include "client/connection/backoff.h"
 #include "client/connection/busy.h"
+#include "client/connection/error_kind.h"
 #include "client/connection/synchronization/queue_rule.h"
 #include "foundation/env/loop.h"
 
@@ -18,12 +19,9 @@ namespace witan::client {
 namespace {
 
 constexpr Duration kRequestTimeout = seconds(5);
+// Long enough for an operator who replaces a role, because the end of the lease also ends the session's other locks.
+constexpr Duration kLongestDenial = seconds(10);
 constexpr char kClosed[] = "the session was closed";
-
-// Whether the same request may succeed later. NotFound: the lease has ended.
-bool is_transient(const Error& error) {
-  return error.code == Code::Unavailable || error.code == Code::Unknown || error.code == Code::NotFound;
-}
 
 Error misfit() { return {Code::Corrupt, "the server's response does not fit the transaction"}; }
 
@@ -80,6 +78,8 @@ class Queue::Attempt {
     limit_timer_ = loop().call_at(limit, [this] { time_out(); });
   }
 
+  void set_life(Life life) { life_ = life; }
+
   // Turns an attempt that has not started into a cleanup, which deletes the key of an earlier attempt.
   void only_remove() { leaving_ = true; }
 
@@ -87,6 +87,7 @@ class Queue::Attempt {
   void start() {
     begin_step();
     active_ = true;
+    denied_since_.reset();
     created_ = 0;
     unresolved_ = false;
     lease_ = session().lease();
@@ -102,7 +103,14 @@ class Queue::Attempt {
   }
 
   void on_granted() {
+    refusal_.reset();
     if (active_ && lease_ == 0) start();
+  }
+
+  // The session gets no lease, and keeps asking.
+  void on_refused(const Error& error) {
+    if (leaving_ || !waits_after(error, life_)) return abandon(error);
+    refusal_ = error;
   }
 
   void on_lost(LeaseId lease) {
@@ -145,6 +153,7 @@ class Queue::Attempt {
 
   // The obstacle is a key that the attempt watches, or an earlier attempt of the same session.
   void time_out() {
+    if (refusal_) return fail(*refusal_);
     const Attempt& first = *queue_.attempts_.at(queue_.lines_.at(line_).front());
     fail(wait_ended(session(), rule_.obstacle, first.watch_ != nullptr || (first.holding_ && !first.leaving_)));
   }
@@ -170,11 +179,34 @@ class Queue::Attempt {
     });
   }
 
+  // Whether the error is no decision of a server about this attempt. NotFound: the lease has ended.
+  static bool is_undecided(const Error& error) {
+    return error.code == Code::Unavailable || error.code == Code::Unknown || error.code == Code::NotFound;
+  }
+  bool waits_after(const Error& error, Life life) const {
+    return is_undecided(error) || (patient_ && api().resumption().waits(error, life));
+  }
+  void repeat_or_fail(void (Attempt::*step)(), const Error& error, Life life) {
+    if (!waits_after(error, life)) return fail(error);
+    refusal_ = is_undecided(error) ? std::nullopt : std::optional(error);
+    repeat(step);
+    limit_denial(error);
+  }
+
+  // A key that the attempt may neither use nor delete would block the queue for as long as the program keeps trying.
+  void limit_denial(const Error& error) {
+    const bool may_have_key = created_ != 0 || unresolved_;
+    if (!may_have_key || !api().resumption().keeps_trying() || error_kind(error) != ErrorKind::PermissionDenied) return;
+    if (!denied_since_) denied_since_ = loop().now();
+    if (loop().now() - *denied_since_ >= kLongestDenial) session().give_up(lease_);
+  }
+
   // Repeats a step that must succeed before the key is certainly gone. A caller that still waits for its place gets an
   // error that no retry can cure, and the attempt continues only to delete the key.
   void repeat_cleanup(void (Attempt::*step)(), const Error& error) {
     repeat(step);
-    if (!leaving_ && !is_transient(error) && error.code != Code::Exhausted) fail(error);
+    limit_denial(error);
+    if (!leaving_ && !waits_after(error, life_) && error.code != Code::Exhausted) fail(error);
   }
 
   // The rivals with a create revision up to `last` (0: all), from the newest on.
@@ -214,9 +246,11 @@ class Queue::Attempt {
       unresolved_ = false;
       if (response.error().code == Code::NotFound) session().check(lease_);
       if (leaving_) return finish();
-      return is_transient(response.error()) ? repeat(&Attempt::start) : fail(response.error());
+      return repeat_or_fail(&Attempt::start, response.error(), life_);
     }
     backoff_.reset();
+    refusal_.reset();
+    life_ = Life::Running;
     revision_ = response->header.revision;
     unresolved_ = false;
     if (response->succeeded) created_ = revision_;
@@ -270,12 +304,15 @@ class Queue::Attempt {
   void on_look(const Result<TxnResponse>& response) {
     if (!response) {
       const bool overloaded = response.error().code == Code::Exhausted;
-      return overloaded || is_transient(response.error()) ? repeat(&Attempt::look) : fail(response.error());
+      return overloaded ? repeat(&Attempt::look) : repeat_or_fail(&Attempt::look, response.error(), life_);
     }
     const RangeResponse* own = response->range(0);
     const RangeResponse* before = response->range(1);
     if (own == nullptr || before == nullptr) return fail(misfit());
-    backoff_.reset();
+    // The pauses keep growing while reads succeed, but the write or the watch after each read is refused.
+    if (!refusal_) backoff_.reset();
+    refusal_.reset();
+    denied_since_.reset();
     revision_ = response->header.revision;
     if (own->kvs.empty() || own->kvs.front().create_revision != created_) return repeat(&Attempt::start);
     looked_ = true;
@@ -294,7 +331,8 @@ class Queue::Attempt {
   void write(const TxnRequest& request) {
     api().txn(request, kRequestTimeout, then([this](const Result<TxnResponse>& response) {
                 if (response) return look();
-                is_transient(response.error()) ? repeat(&Attempt::look) : fail(response.error());
+                // The servers have accepted no such write of this attempt yet.
+                repeat_or_fail(&Attempt::look, response.error(), Life::Starting);
               }));
   }
 
@@ -307,7 +345,7 @@ class Queue::Attempt {
     };
     handlers.on_end = [this](const WatchEnd& end) {
       if (end.error.code == Code::OutOfRange) return look();
-      fail(end.error);
+      repeat_or_fail(&Attempt::look, end.error, life_);
     };
     watch_ = std::make_unique<Watch>(
         api(), WatchOptions{.key = blocked.key, .range_end = blocked.range_end, .start = revision_ + 1},
@@ -363,7 +401,10 @@ class Queue::Attempt {
   bool looked_ = false;                 // the last verdict followed look(), not put()
   bool holding_ = false;
   bool leaving_ = false;
-  Releases::UnderWay release_;  // from leave() on
+  Life life_ = Life::Starting;
+  std::optional<Error> refusal_;         // of the last request, if the attempt waits after it
+  std::optional<Instant> denied_since_;  // the first denial since the key was last read
+  Releases::UnderWay release_;           // from leave() on
   std::string key_;
   LeaseId lease_ = 0;      // of key_; 0 while the session has none
   Revision created_ = 0;   // create revision of key_; 0: none is known
@@ -386,13 +427,14 @@ Queue::Queue(Session& session) : session_(session) {
              for_each([&](Attempt& attempt) { attempt.on_lost(lease); });
            },
        .on_granted = [this](LeaseId) { for_each([](Attempt& attempt) { attempt.on_granted(); }); },
-       .on_refused = [this](const Error& error) { for_each([&](Attempt& attempt) { attempt.abandon(error); }); }});
+       .on_refused = [this](const Error& error) { for_each([&](Attempt& attempt) { attempt.on_refused(error); }); }});
 }
 
 Queue::~Queue() = default;
 
-Ticket Queue::enter(std::string name, std::string value, Instant limit, Function<void(Result<Place>)> done) {
+Ticket Queue::enter(std::string name, std::string value, Instant limit, Function<void(Result<Place>)> done, Life life) {
   Attempt& attempt = add({name + "/", 0}, first_place(name), std::move(value), std::move(done));
+  attempt.set_life(life);
   const std::deque<Ticket>& line = lines_.at(attempt.line());
   if (line.size() == 1) start_later(attempt.ticket());
   const auto is_released = [this](Ticket ticket) { return attempts_.at(ticket)->leaving(); };

@@ -16,6 +16,7 @@
 
 #include "client/connection/api.h"
 #include "client/connection/messages.h"
+#include "client/connection/resumption.h"
 #include "client/connection/session.h"
 #include "client/connection/watch.h"
 #include "foundation/base/function.h"
@@ -63,7 +64,13 @@ class Queue {
   // With a limit in the past, the attempt waits for the servers but not for other holders. An attempt that loses its
   // lease enters again at the end of the queue with the next lease. Requests to unreachable servers are retried until
   // `limit`. An uncontended attempt takes one request.
-  Ticket enter(std::string name, std::string value, Instant limit, Function<void(Result<Place>)> done);
+  //
+  // An attempt that waits for other holders also waits after each refusal for which Resumption::waits() holds, and
+  // returns a refusal that lasts until `limit`. The attempt counts as running from the creation of its key on.
+  // If a client that keeps trying has no right on an existing key for 10 s, also after leave(), its session gives up
+  // the lease.
+  Ticket enter(std::string name, std::string value, Instant limit, Function<void(Result<Place>)> done,
+               Life life = Life::Starting);
 
   // As above, but `rule` decides when the attempt gets its place. Each attempt has a key of its own, so the attempts of
   // one session wait for each other only as the rule says. Also Refused if a key below "<name>/" is foreign to the

@@ -55,7 +55,8 @@ void RangeFollower::stop(const Error& error) {
   watch_.reset();
   backlog_.clear();
   timer_.start(api_.pause(backoff_), [this, error] {
-    if (error.code == Code::OutOfRange || is_passing(error)) return handlers_.on_stale();
+    const bool waits = !handlers_.ends_at_refusal && api_.resumption().waits(error, Life::Running);
+    if (error.code == Code::OutOfRange || is_passing(error) || waits) return handlers_.on_stale();
     handlers_.on_error(error);
   });
 }

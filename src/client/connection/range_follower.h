@@ -25,16 +25,18 @@ class RangeFollower {
   struct Handlers {
     Function<void(const Event&)> on_change;
     Function<void()> on_current;  // is_current() has become true, or revision() has risen
-    // The delivered changes cannot be continued, because the history was compacted or the cluster was restored. Nothing
-    // is delivered until restart().
+    // The delivered changes cannot be continued, because the history was compacted, the cluster was restored, or the
+    // servers have sent a refusal for which Resumption::waits() holds. Nothing is delivered until restart().
     Function<void()> on_stale;
-    Function<void(const Error&)> on_error;  // the servers refuse the range; the last callback
+    Function<void(const Error&)> on_error;  // the servers refuse the range
+    // Passes each refusal to on_error, for a single call, and for an owner that must react to the refusal.
+    bool ends_at_refusal = false;
   };
 
   // `api` must outlive the follower. `range_end` is as in RangeRequest.
   RangeFollower(Api& api, std::string key, std::string range_end, Handlers handlers);
 
-  // Delivers all keys again. Requires that on_stale was the last callback.
+  // Delivers all keys again. Requires that on_stale or on_error was the last callback.
   void restart();
   // Whether the delivered changes add up to the state of revision().
   bool is_current() const { return watch_ != nullptr && backlog_.empty(); }

@@ -9,13 +9,13 @@ namespace witan::client {
 Setback setback_of(const Error& error) {
   const Code code = error.code;
   if (code == Code::Unavailable || code == Code::Unknown || code == Code::Timeout) return Setback::Outage;
+  const ErrorKind kind = error_kind(error);
   if (code == Code::Exhausted) {
-    const ErrorKind kind = error_kind(error);
     if (kind == ErrorKind::TooManyRequests) return Setback::Outage;
     return kind == ErrorKind::MessageTooLarge ? Setback::Fault : Setback::Limit;
   }
   const bool is_rejected = Login::is_loss_of_access(error) || env::is_tls_rejection(error.message);
-  return is_rejected ? Setback::Access : Setback::Fault;
+  return is_rejected || kind == ErrorKind::TooManyWatchers ? Setback::Access : Setback::Fault;
 }
 
 bool Resumption::waits(const Error& error, Life life) const {

@@ -19,7 +19,7 @@ namespace witan::client {
 enum class Setback : uint8_t {
   Outage,  // no answer, no leader, an overload, or the hold after a restore
   Limit,   // a full quota, or another limit that an operator can raise
-  Access,  // a missing right, or a rejected password, token or certificate
+  Access,  // a missing right, the user's limit of watchers, or a rejected password, token or certificate
   Fault,   // the same request would fail again, whatever an operator grants
 };
 

@@ -107,6 +107,12 @@ void Session::check(LeaseId lease) {
   if (holds(lease) && timer_ != 0) set_timer(api_.loop().now(), &Session::keep_alive);
 }
 
+void Session::give_up(LeaseId lease) {
+  api_.loop().post(guard_.wrap([this, lease] {
+    if (holds(lease)) lose(Revoke::Yes);
+  }));
+}
+
 void Session::keep_alive() {
   timer_ = 0;
   api_.keep_alive({.id = lease_}, timeout_,

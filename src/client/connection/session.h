@@ -50,6 +50,9 @@ class Session {
   const std::optional<Error>& last_error() const { return last_error_; }
   // Asks a server at once whether the lease exists. Called after a server has reported the lease as not found.
   void check(LeaseId lease);
+  // Loses the lease in a later turn, unless the lease is lost by then. Servers renew a lease even if its keys are
+  // denied, so only this call removes a key that the client may not delete any more.
+  void give_up(LeaseId lease);
   // Calls `done` as soon as the session holds a lease. Errors: Unavailable after `timeout`, or if the session is
   // closed; the error of LeaseListener::on_refused. The destructor of the session drops `done`.
   void with_lease(Duration timeout, Function<void(Result<LeaseId>)> done);

@@ -102,6 +102,16 @@ void Watch::on_progress(Revision revision) {
   deliver(revision);
 }
 
+// The stream has removed the watch, and has reported the refusal to Troubles.
+void Watch::on_refused(Error error) {
+  const Life life = member_ == 0 ? Life::Starting : Life::Running;
+  if (!options_.resumes || !api_.resumption().waits(error, life)) return end({.error = std::move(error)});
+  ++requests_;  // outdates the calls in progress
+  answers_ = Answers::NoMember;
+  check_later_.cancel();
+  resume_later_.start(api_.pause(backoff_), [this] { create_again(); });
+}
+
 void Watch::on_created(const ResponseHeader& header) {
   member_ = header.member_id;
   answers_ = Answers::NotAsked;
@@ -166,6 +176,7 @@ void Watch::create_again() { stream_.remove(std::exchange(id_, stream_.add(*this
 
 void Watch::deliver(Revision revision) {
   if (revision < next_) return;
+  backoff_.reset();
   next_ = revision + 1;
   seen_ = std::max(seen_, revision);
   // The callback may destroy the watch, which owns the handlers.

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "client/connection/api.h"
+#include "client/connection/backoff.h"
 #include "client/connection/messages.h"
 #include "client/connection/watch_stream.h"
 #include "foundation/base/function.h"
@@ -30,6 +31,8 @@ struct WatchOptions {
   bool in_parts = false;
   std::vector<std::string> prefixes{};  // as in WatchCreateRequest
   std::optional<uint64_t> restores{};   // Api::restores() when `start` was learned; none: the present number
+  // The watch continues without a gap after each refusal for which Resumption::waits() holds.
+  bool resumes = false;
 };
 
 // Changes of one or more whole revisions.
@@ -87,7 +90,7 @@ class Watch final : private WatchStream::Watcher {
   WatchCreateRequest request() override;
   void on_response(WatchResponse response) override;
   void on_progress(Revision revision) override;
-  void on_refused(Error error) override { end({.error = std::move(error)}); }
+  void on_refused(Error error) override;
   void on_created(const ResponseHeader& header);
   // Ends the watch if the cluster is below a revision that the watch has seen.
   void check_for_restore();
@@ -116,6 +119,8 @@ class Watch final : private WatchStream::Watcher {
   WatchStream& stream_;
   WatchStream::WatchId id_ = 0;
   env::Timer check_later_{api_.loop()};
+  env::Timer resume_later_{api_.loop()};
+  Backoff backoff_;  // after refusals
   Guard guard_;
 };
 

@@ -6,6 +6,7 @@ witan_module(
   HEADERS access.h boot_clock.h client_config.h engine.h engines.h holding_state.h lease_stops.h session_state.h
           signals_blocked.h transaction_state.h user_code.h watch_state.h context_options.h
           change_subscription.h entries.h view_waits.h detached_threads.h instance_cache.h policy_follower.h
+          resumption_of.h
   TESTS cache_test.cc client_config_test.cc counter_test.cc library_test.cc registry_test.cc callback_forms_test.cc
   DEPS foundation/base foundation/env services/registry client/connection foundation/os
   LIBS Threads::Threads

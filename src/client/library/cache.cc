@@ -82,6 +82,7 @@ class CacheFollower {
         on_changes_(std::move(on_changes)), keys_(std::move(keys)),
         cache_(api, keys_.first, keys_.end, [this](client::CacheUpdate& update) { on_update(update); }) {
     cache_.on_refusal([this](const Error& error) { on_refusal(error); });
+    cache_.resume_waits();
   }
 
   client::Cache& cache() { return cache_; }

@@ -25,6 +25,7 @@ class ChangeSubscription final : public Subscription {
                      SharedCallback<Batch> on_changes)
       : api_(api), engine_(engine), options_(std::move(options)), cancelled_(std::move(cancelled)),
         on_changes_(std::move(on_changes)) {
+    options_.resumes = true;
     watch();
   }
 

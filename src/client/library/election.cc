@@ -74,12 +74,13 @@ void Election::campaign(std::string value, const Wait& wait, Callback<Leadership
 }
 
 Result<> Election::run(std::string value, std::stop_token stop, const std::function<void(Leadership&)>& lead) const {
-  while (!stop.stop_requested()) {
-    Result<Leadership> leadership = campaign(value, stop);
-    if (!leadership && stop.stop_requested()) break;
-    if (!leadership) return std::move(leadership).error();
-    const std::stop_callback stopped(stop, [held = leadership->state_] { held->stop.request_stop(); });
-    lead(*leadership);
+  for (client::Life life = client::Life::Starting; !stop.stop_requested(); life = client::Life::Running) {
+    Result<client::Place> place = library::await(*session_, stop, library::first_place_wait(name_, value, life));
+    if (!place && stop.stop_requested()) break;
+    if (!place) return std::move(place).error();
+    Leadership leadership(library::HoldingState::make(session_, *place, client::Election::token(*place)));
+    const std::stop_callback stopped(stop, [held = leadership.state_] { held->stop.request_stop(); });
+    lead(leadership);
   }
   return {};
 }

@@ -100,7 +100,7 @@ struct RegistryState : OnLoop<client::Registry> {
 // The latest instance set of a service, written by the loop and read by user threads. The mutex is held only for
 // constant time, because the loop waits for it.
 struct LatestInstances {
-  void set(const Result<client::InstanceSet>& found);
+  void set(const Result<client::InstanceSet>& found, const client::Resumption& rule);
   std::shared_ptr<const NumberedInstanceSet> get() {
     const std::lock_guard lock(mutex);
     return current;
@@ -122,19 +122,21 @@ struct LatestInstances {
   std::mutex mutex;                           // guards the fields below
   std::condition_variable_any changed;
   std::shared_ptr<const NumberedInstanceSet> current = std::make_shared<const NumberedInstanceSet>();
-  std::optional<Error> refusal;
+  bool was_refused = false;      // by the last answer
+  std::optional<Error> refusal;  // the last answer, if that answer ends the waits for a view
 };
 
-void LatestInstances::set(const Result<client::InstanceSet>& found) {
+void LatestInstances::set(const Result<client::InstanceSet>& found, const client::Resumption& rule) {
   const std::lock_guard lock(mutex);
   changed.notify_all();
   // The first refusal may be that of a watch at a member that is behind.
-  const bool is_final = !found && refusal && client::Login::is_loss_of_access(found.error());
-  refusal = found ? std::nullopt : std::optional(found.error());
+  const bool is_final = !found && was_refused && client::Login::is_loss_of_access(found.error());
+  was_refused = !found;
+  refusal = found || rule.waits(found.error(), client::Life::Starting) ? std::nullopt : std::optional(found.error());
   const bool has_instances = current->number != 0 && !current->lost_access;
   if (is_final && has_instances) {
     current = std::make_shared<const NumberedInstanceSet>(
-        NumberedInstanceSet{.number = current->number + 1, .lost_access = refusal});
+        NumberedInstanceSet{.number = current->number + 1, .lost_access = found.error()});
   }
   if (!found || (has_instances && !current->from_cache && found->version() == current->instances.version())) return;
   current = std::make_shared<const NumberedInstanceSet>(NumberedInstanceSet{current->number + 1, *found});
@@ -156,8 +158,8 @@ class ServiceState {
           NumberedInstanceSet{.number = 1, .instances = *policy.cached, .from_cache = true});
     }
     source_->run([latest = latest_, service = name_, policy = std::move(policy)](client::Registry& all) {
-      PolicyFollower::OnChange on_change = [latest](const Result<client::InstanceSet>& found) {
-        latest->set(found);
+      PolicyFollower::OnChange on_change = [latest, &api = all.api()](const Result<client::InstanceSet>& found) {
+        latest->set(found, api.resumption());
         latest->waits.notify();
       };
       if (policy.guard || policy.cache || policy.cached) {

@@ -14,6 +14,7 @@
 #include "foundation/base/printable.h"
 #include "program/cli/actions.h"
 #include "program/cli/ending.h"
+#include "program/cli/keep_trying.h"
 #include "program/cli/key_text.h"
 #include "program/cli/program.h"
 #include "program/cli/until_signal.h"
@@ -117,8 +118,8 @@ int act(const Client& client, const ClientCommand& command, const Hold& options)
   const std::string task = "get " + title_of(options);
   // Also shows that a server answers. Without one, the wait for the lock would not end.
   const Result<Listing> others = client.list(options.name + "/");
-  if (!others) return fail_reading(command, task, others.error());
-  if (!others->entries.empty() && ::isatty(STDERR_FILENO) == 1) {
+  if (!others && !starts_despite(client, others.error())) return fail_reading(command, task, others.error());
+  if (others && !others->entries.empty() && ::isatty(STDERR_FILENO) == 1) {
     std::fprintf(stderr, "Waiting for %s. Ctrl-C gives up.\n", title_of(options).c_str());
   }
 
@@ -138,7 +139,7 @@ int act(const Client& client, const ClientCommand& command, const Hold& options)
 int act(const Client& client, const ClientCommand& command, const Observe& options) {
   const std::string name = one_line_of(options.name);
   const std::string task = "observe " + name;
-  if (const Result<> found = find_server(client); !found) return fail_reading(command, task, found.error());
+  if (const Result<> found = check_start(client); !found) return fail_reading(command, task, found.error());
   const auto ending = std::make_shared<Ending>();
   const auto on_change = [ending, command, name, task](const Result<Leader>& leader) {
     if (!leader && leader.error().code != Code::NotFound) {

@@ -17,6 +17,7 @@
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/ending.h"
+#include "program/cli/keep_trying.h"
 #include "program/cli/key_text.h"
 #include "program/cli/recovery/backup_queries.h"
 #include "program/cli/recovery/moment.h"
@@ -159,7 +160,7 @@ int act(const Client& client, const ClientCommand& command, const Delete& option
 
 int act(const Client& client, const ClientCommand& command, const WatchKeys& options) {
   const std::string task = "watch " + one_line_of(options.key);
-  if (const Result<> found = find_server(client); !found) return fail_reading(command, task, found.error());
+  if (const Result<> found = check_start(client); !found) return fail_reading(command, task, found.error());
   const auto ending = std::make_shared<Ending>();
   const auto on_changes = [ending, command, options, task](const Result<Changes>& changes) {
     if (!changes && changes.error().code == Code::OutOfRange) {

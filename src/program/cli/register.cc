@@ -1,4 +1,5 @@
 // `witan register`.
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
@@ -6,10 +7,12 @@
 #include <fmt/format.h>
 
 #include "client/library/boot_clock.h"
+#include "foundation/os/interfaces.h"
 #include "foundation/os/name_service.h"
 #include "foundation/os/programs/job.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
+#include "program/cli/keep_trying.h"
 #include "program/cli/key_text.h"
 #include "program/cli/program.h"
 #include "program/cli/status.h"
@@ -21,6 +24,7 @@ namespace witan::cli {
 namespace {
 
 constexpr Duration kRegisterTick = milliseconds(100);  // between two attempts to connect to the program
+constexpr Duration kOwnAddressInterval = seconds(1);
 constexpr Duration kSlowStart = seconds(10);
 constexpr Duration kDeregistrationWait = seconds(2);  // an outage must not keep the program from its signal
 
@@ -78,14 +82,16 @@ Result<Probe> registered_probe_of(const Arguments& arguments) {
 class RegisteredProgram {
  public:
   RegisteredProgram(const Client& client, const ClientCommand& command, const Arguments& arguments,
-                    const Instance& instance, Registration registration)
-      : client_(client), json_(command.json), arguments_(arguments), address_{instance.address, instance.port},
-        registration_(std::move(registration)) {}
+                    const Instance& instance, Function<Registration(const Instance&)> make_registration)
+      : client_(client), command_(command), arguments_(arguments), address_{instance.address, instance.port},
+        make_registration_(std::move(make_registration)) {}
 
   // Returns the exit code of the program.
-  int supervise(Program& program) {
+  int supervise(Program& program, Registration first) {
+    registration_ = std::move(first);
     while (true) {
       program.allow(Wait::kForever);
+      if (registration_ && !arguments_.has("--address")) follow_address();
       if (!is_ready_ && registration_) check_readiness();
       const int signal = program.wait(kRegisterTick);
       if (registration_ && (signal == SIGTERM || signal == SIGINT)) {
@@ -101,11 +107,28 @@ class RegisteredProgram {
   }
 
  private:
+  // Moves the instance if the machine has lost the chosen address, and reaches the cluster from another address. The
+  // new instance is critical until the program takes connections there.
+  void follow_address() {
+    if (library::boot_now() < next_address_check_) return;
+    next_address_check_ = library::boot_now() + kOwnAddressInterval;
+    if (std::ranges::count(os::network_interfaces(), address_.host, &os::InterfaceAddress::address) > 0) return;
+    const Result<Instance> moved = registered_instance_of(command_, arguments_);
+    if (!moved || moved->address == address_.host) return;
+    print_error(
+        fmt::format("witan: this machine has lost {}, so the instance moves to {}", address_.host, moved->endpoint()));
+    address_.host = moved->address;
+    registration_.reset();
+    registration_ = make_registration_(*moved);
+    is_ready_ = false;
+    warns_at_ = library::boot_now() + kSlowStart;
+  }
+
   void check_readiness() {
     is_ready_ = arguments_.has("--no-wait") || os::takes_connections(address_, kRegisterTick);
     if (is_ready_) {
       registration_->set_health(Health::Passing);
-      if (json_)
+      if (command_.json)
         print_now(
             wire::JsonObject().bytes("service", arguments_.text("NAME")).bytes("endpoint", address_.text()).line());
     } else if (library::boot_now() >= warns_at_) {
@@ -126,9 +149,11 @@ class RegisteredProgram {
   }
 
   const Client& client_;
-  const bool json_;
+  const ClientCommand& command_;
   const Arguments& arguments_;
-  const env::Address address_;
+  env::Address address_;
+  Instant next_address_check_;
+  Function<Registration(const Instance&)> make_registration_;
   std::optional<Registration> registration_;  // none from the start of the drain
   bool is_ready_ = false;
   Instant warns_at_ = library::boot_now() + kSlowStart;
@@ -155,17 +180,21 @@ int register_program(const Client& client, const ClientCommand& command, const A
   SignalQueue signals;
 
   const Session session(client, arguments.duration("--ttl", seconds(10)));
-  Registration registration = register_with_weight(session, arguments.text("NAME"), *instance,
-                                                   static_cast<uint16_t>(arguments.number("--weight", 1)), *probe);
+  const auto make_registration = [&](const Instance& one) {
+    return register_with_weight(session, arguments.text("NAME"), one,
+                                static_cast<uint16_t>(arguments.number("--weight", 1)), *probe);
+  };
+  Registration registration = make_registration(*instance);
   if (const Result<> confirmed = registration.confirm(); !confirmed) {
     const Error& error = confirmed.error();
-    if (error.code == Code::Invalid || error.code == Code::Refused) return fail_with(command, "register", error);
+    const bool is_refused = error.code == Code::Invalid || error.code == Code::Refused;
+    if (is_refused && !starts_despite(client, error)) return fail_with(command, "register", error);
     print_error("witan: " + error.message + "; the program starts, and the attempts go on");
   }
   const auto program = Program::start(arguments.program, {}, {.limit = Wait::kForever, .notice = seconds(2)}, signals);
   if (!program) return fail_program(program.error());
-  const int exit_code =
-      RegisteredProgram(client, command, arguments, *instance, std::move(registration)).supervise(**program);
+  const int exit_code = RegisteredProgram(client, command, arguments, *instance, make_registration)
+                            .supervise(**program, std::move(registration));
   if (!signals.interrupted()) return exit_code;
   end_all_clients();
   signals.end_by_interrupt();
@@ -193,7 +222,8 @@ CommandFamily register_command() {
                      {"--no-wait", Switch, "do not test the port, such as one for UDP"},
                      {"--drain", Duration, "from the deregistration to the program's signal (default 1s)", "DURATION"},
                      {"--ttl", Duration, "time after which the instance ends if this machine fails (default 10s)",
-                      "DURATION", false, 1000}},
+                      "DURATION", false, 1000},
+                     kKeepTrying},
       .program = Subcommand::Program::Required,
       .run = register_program};
   return {.name = "register", .summary = only.summary, .subcommands = {only}};

@@ -8,6 +8,7 @@
 #include "foundation/wire/json.h"
 #include "program/cli/actions.h"
 #include "program/cli/follow_service.h"
+#include "program/cli/keep_trying.h"
 #include "program/cli/key_text.h"
 #include "program/cli/status.h"
 #include "services/registry/catalog.h"
@@ -165,7 +166,8 @@ CommandFamily services_command() {
                      {"--guard", Switch, "keep instances if too many are lost at once; the next flags imply it"},
                      {"--guard-share", Number, "the guard acts above this share (default 50)", "PERCENT", false, 0, 99},
                      {"--guard-window", Duration, "time within which losses count together (default 30s)", "DURATION"},
-                     {"--guard-limit", Duration, "time for which an instance is kept (default 5m)", "DURATION"}},
+                     {"--guard-limit", Duration, "time for which an instance is kept (default 5m)", "DURATION"},
+                     kKeepTrying},
       .run = run_services};
   return {.name = "services", .summary = only.summary, .subcommands = {only}};
 }

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
+#include "program/cli/keep_trying.h"
 #include "program/cli/recovery/archive_reading.h"
 #include "program/main/subcommands.h"
 #include "program/settings/values.h"
@@ -112,6 +113,10 @@ Result<Duration> read_duration(std::string_view flag, const std::string& text, D
   return *duration;
 }
 
+void add_keep_trying(CLI::App& command, bool& value) {
+  command.add_flag(std::string(cli::kKeepTrying.name), value, std::string(cli::kKeepTrying.help));
+}
+
 // Returns a group such as `witan auth user`, which is added at its first use.
 CLI::App& command_group(CLI::App& family, const std::string& name) {
   const auto found = family.get_subcommands([&](const CLI::App* part) { return part->get_name() == name; });
@@ -165,6 +170,7 @@ CLI::App* ClientCommands::add_holder(CLI::App& app, std::string name, std::strin
           "--ttl", ttl_,
           "time for which others wait if this machine fails, and for which it may be disconnected (default 10s)")
       ->type_name("DURATION");
+  add_keep_trying(*command, keep_trying_);
   return command;
 }
 
@@ -197,6 +203,7 @@ std::vector<const CLI::App*> ClientCommands::declare(CLI::App& app, const std::v
   watch->add_option("--from", from_, "the first revision to print (default: the next one)")
       ->type_name("REVISION")
       ->check(CLI::Range(int64_t{1}, int64_t{1} << 62));
+  add_keep_trying(*watch, keep_trying_);
 
   CLI::App* lock = add_holder(app, "lock", "Run a program while a lock is held.", kLockHelp);
 
@@ -287,10 +294,12 @@ Result<cli::Hold> ClientCommands::read_hold(const CLI::App& command) const {
 Result<cli::ClientCommand> ClientCommands::read(const CLI::App& command,
                                                 const os::Contexts::Variables& variables) const {
   const std::string name = command.get_name();
-  cli::ClientCommand out{.json = json_};
+  cli::ClientCommand out{.json = json_, .keep_trying = keep_trying_};
   if (connects(name)) out.connection = TRY(connection_.read(variables));
   if (!command.get_subcommands().empty() || find_subcommand(name, "") != nullptr) {
-    out.action = TRY(read_subcommand(command));
+    cli::RunSubcommand subcommand = TRY(read_subcommand(command));
+    out.keep_trying = subcommand.arguments.has(cli::kKeepTrying.name);
+    out.action = std::move(subcommand);
     return out;
   }
   // An empty prefix matches all keys. `delete` refuses it, because an unset variable in a script must not delete them.

@@ -49,6 +49,7 @@ class ClientCommands {
   std::string key_;
   std::string value_;
   bool json_ = false;
+  bool keep_trying_ = false;
   bool prefix_ = false;
   bool keys_only_ = false;
   std::string at_;

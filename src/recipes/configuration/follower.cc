@@ -312,7 +312,8 @@ std::optional<Problem> Follower::problem() const {
 
 // Code::Timeout means "not yet": the message is the explanation for a caller whose wait ends now.
 Result<> Follower::readiness(const std::vector<VersionId>& wanted) const {
-  if (read_error_ && (read_error_->code == Code::Refused || read_error_->code == Code::Invalid)) return *read_error_;
+  const bool is_refused = read_error_ && (read_error_->code == Code::Refused || read_error_->code == Code::Invalid);
+  if (is_refused && !api_.resumption().waits(*read_error_, client::Life::Starting)) return *read_error_;
   const bool examined = std::ranges::all_of(wanted, [this](const VersionId& id) { return rejected_.contains(id); });
   if (read_error_ && (cache_.revision() == 0 || !examined)) return fail(Code::Timeout, read_error_->message);
   if (cache_.revision() == 0) return fail(Code::Timeout, "no server has answered");

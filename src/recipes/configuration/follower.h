@@ -82,7 +82,7 @@ class Follower {
     // Writes an activated version to the cache file. Calls do not overlap. Optional.
     Function<void(const Version& version, Function<void(Result<>)> done)> store;
     // Tells what is missing until the follower has selected and stored its version, and takes part in pushes. The code
-    // is Refused or Invalid if the servers refuse the follower's reads, and Timeout if a wait may help.
+    // is Refused or Invalid if a refused read ends the wait (client::Resumption), and otherwise Timeout.
     Function<void(const Result<>& ready)> on_readiness;
   };
 

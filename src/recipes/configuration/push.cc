@@ -104,6 +104,7 @@ void Push::start_watch() {
     watch_->restart();
   };
   handlers.on_error = [this](const Error& error) { abort(error); };
+  handlers.ends_at_refusal = true;
   watch_.emplace(api_, keys_.state(), client::prefix_end(keys_.state()), std::move(handlers));
 }
 

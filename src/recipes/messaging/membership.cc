@@ -26,8 +26,7 @@ void commit_all(client::Api& api, std::vector<client::TxnRequest> requests, clie
   api.txn(next, kJoinTimeout,
           [&api, requests = std::move(requests), backoff,
            done = std::move(done)](const Result<client::TxnResponse>& response) mutable {
-            const bool over =
-                response || response.error().code == Code::Refused || response.error().code == Code::Invalid;
+            const bool over = response || !api.resumption().waits(response.error(), client::Life::Running);
             if (over) {
               requests.pop_back();
               return commit_all(api, std::move(requests), backoff, std::move(done));
@@ -169,7 +168,7 @@ void Membership::verify() {
 void Membership::on_failure(const Error& error) {
   if (error.code == Code::NotFound) session_.check(attempt_->lease);
   pause();
-  const bool passes = error.code == Code::NotFound || error.code == Code::Unavailable || error.code == Code::Unknown;
+  const bool passes = error.code == Code::NotFound || client::setback_of(error) == client::Setback::Outage;
   if (!passes) handlers_.on_refused(error);
 }
 

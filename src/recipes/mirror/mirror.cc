@@ -296,7 +296,7 @@ void Mirror::verify(Comparison::Revisions revisions, Function<void(const Finding
       return on_error(findings.error());
     }
     ++compacted_verifications_;
-    retry();
+    retry(kPauseAfterError);
   };
   auto defer = [this, judge = std::move(judge)](Result<Findings> findings) mutable {
     timer_.start({}, [judge = std::move(judge), findings = std::move(findings)]() mutable { judge(findings); });
@@ -314,14 +314,17 @@ void Mirror::warn(const Error& error) {
 // After an error of the source, another mirror may have a better path to it, so each error gives up the leadership.
 void Mirror::on_error(const Error& error) {
   if (!on_end_) return;
-  if (error.code == Code::Invalid || error.code == Code::Corrupt || options_.once) return stop(error);
+  const bool needs_operator = error.code == Code::Invalid || error.code == Code::Corrupt;
+  const bool waits = !needs_operator || clusters_.destination.resumption().waits(error, client::Life::Running);
+  if (!waits || options_.once) return stop(error);
   warn(error);
-  retry();
+  // The longer pause spares the servers, because each check of a password is expensive.
+  retry(needs_operator ? client::Backoff::kLongest : kPauseAfterError);
 }
 
-void Mirror::retry() {
+void Mirror::retry(Duration pause) {
   end_attempt();
-  timer_.start(kPauseAfterError, [this] { begin(); });
+  timer_.start(pause, [this] { begin(); });
 }
 
 void Mirror::end_attempt() {

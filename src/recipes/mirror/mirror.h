@@ -39,6 +39,7 @@ struct Options {
 class Mirror {
  public:
   // Both Apis have one loop, and must outlive the mirror. `on_end` runs once, and must not destroy the mirror.
+  // The Resumption of the destination decides on the refusals of both clusters.
   Mirror(client::Api& source, client::Api& destination, Options options, Function<void(Result<>)> on_end, Logger log);
   // Leaves the election in the background, without a call of `on_end`.
   ~Mirror();
@@ -96,7 +97,7 @@ class Mirror {
   void warn(const Error& error);
   // Ends the attempt, and begins another one if that can help.
   void on_error(const Error& error);
-  void retry();
+  void retry(Duration pause);
   // Cancels the work of the attempt, and leaves the election.
   void end_attempt();
 

@@ -95,6 +95,27 @@ class MirrorTest : public testing::Test {
   std::deque<Process> processes_;
 };
 
+TEST_F(MirrorTest, MirrorThatKeepsTryingOutlastsDenialsButNotARestoredSource) {
+  Process& mirror = start();
+  mirror.destination.api.resumption().keep_trying();
+  for (FakeEtcd* cluster : {&source_, &copy_}) {
+    settle();
+    for (const char* method : {"Range", "Txn"}) cluster->deny(method);
+    source_.put("/a/denied", "x");
+    settle();
+    EXPECT_THAT(std::exchange(mirror.log, {}), HasSubstr("permission denied"));
+    for (const char* method : {"Range", "Txn"}) cluster->allow(method);
+    source_.put("/a/allowed", "x");
+    settle();
+    EXPECT_EQ(checkpoint().revision, source_.revision());
+  }
+  EXPECT_FALSE(mirror.end) << mirror.error();
+  source_.restore(1, 1);
+  settle();
+  EXPECT_THAT(mirror.error(), HasSubstr("--overwrite"));
+  EXPECT_TRUE(copy_has("/a/allowed"));
+}
+
 TEST_F(MirrorTest, EarlyProgressNeitherMovesTheCheckpointNorEndsTheMirror) {
   run({.once = true});
   fill(300);

@@ -95,7 +95,8 @@ void BarrierWait::read() {
 }
 
 void BarrierWait::on_read(const RangeResponse& response) {
-  backoff_.reset();
+  if (!refusal_) backoff_.reset();  // the next watch may be refused again
+  refusal_.reset();
   if (revision_ == 0) revision_ = response.header.revision;
   const KeyValue* newest = nullptr;
   for (const KeyValue& kv : response.kvs) {
@@ -131,7 +132,7 @@ void BarrierWait::watch(const std::string& key) {
     read();
   };
   handlers.on_end = [this](const WatchEnd& ended) {
-    ended.error.code == Code::OutOfRange ? read_present() : end(ended.error);
+    ended.error.code == Code::OutOfRange ? read_present() : on_error(ended.error, &BarrierWait::read);
   };
   watch_ = std::make_unique<Watch>(session_.api(), WatchOptions{.key = key, .range_end = {}, .start = revision_ + 1},
                                    std::move(handlers));
@@ -149,7 +150,10 @@ void BarrierWait::read_present() {
 void BarrierWait::on_error(const Error& error, void (BarrierWait::*step)()) {
   // Exhausted: an overloaded server refuses reads for a while, but a full one refuses writes until an operator acts.
   const bool overloaded = error.code == Code::Exhausted && step == &BarrierWait::read;
-  if (!overloaded && error.code != Code::Unavailable && error.code != Code::Unknown) return end(error);
+  const bool is_refusal = !overloaded && setback_of(error) != Setback::Outage;
+  const bool waits = patient_ && session_.api().resumption().waits(error, Life::Starting);
+  if (is_refusal && !waits) return end(error);
+  refusal_ = is_refusal ? std::optional(error) : std::nullopt;
   env::Loop& loop = session_.api().loop();
   timer_ = loop.call_at(loop.now() + session_.api().pause(backoff_), [this, step] {
     timer_ = 0;
@@ -164,6 +168,7 @@ void BarrierWait::begin_step() {
 }
 
 void BarrierWait::time_out(bool saw_obstacle) {
+  if (refusal_) return end(*refusal_);
   end(wait_ended(session_, family_.name + (round_ ? " has participants that have not left" : " is closed"),
                  saw_obstacle));
 }

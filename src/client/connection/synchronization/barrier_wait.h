@@ -76,6 +76,7 @@ class BarrierWait {
   env::TimerId limit_timer_ = 0;
   env::TimerId timer_ = 0;
   std::unique_ptr<Watch> watch_;
+  std::optional<Error> refusal_;  // of the last request, if the wait continues after it
   Backoff backoff_;
   std::optional<Guard> step_;  // replaced by each step, which disables the callbacks of the step before
 };

@@ -203,7 +203,8 @@ class FakeEtcd::Connection final : public env::ConnectionHandler, private wire::
       }));
       return;
     }
-    const bool refused = create->key == kForbidden || etcd_.refusal(tokens_[stream.value]).has_value();
+    const bool refused = create->key == kForbidden || etcd_.denied_.contains("Watch") ||
+                         etcd_.refusal(tokens_[stream.value]).has_value();
     WatchResponse created = response(refused ? -1 : create->watch_id);
     created.created = true;
     created.canceled = refused;

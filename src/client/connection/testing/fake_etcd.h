@@ -102,8 +102,9 @@ class FakeEtcd {
     size_t response_bytes = SIZE_MAX;  // of a range
   };
   void set_limits(Limits limits) { limits_ = limits; }
-  // Answers all later requests of a unary method ("Range") with "permission denied".
+  // Answers all later requests of a method ("Range") with "permission denied".
   void deny(const std::string& method) { denied_.insert(method); }
+  void allow(const std::string& method) { denied_.erase(method); }
   // Sends a progress notification on every watch.
   void send_progress();
 

@@ -11,10 +11,10 @@ CancelWait leave_queue(client::Session& session, client::Ticket ticket) {
 
 }  // namespace
 
-Awaitable<client::Place> first_place_wait(const std::string& name, std::string value) {
-  auto begin = [name, value = std::move(value)](client::Session& session, Instant limit,
-                                                Done<client::Place> done) mutable {
-    return leave_queue(session, session.queue().enter(name, std::move(value), limit, std::move(done)));
+Awaitable<client::Place> first_place_wait(const std::string& name, std::string value, client::Life life) {
+  auto begin = [name, life, value = std::move(value)](client::Session& session, Instant limit,
+                                                      Done<client::Place> done) mutable {
+    return leave_queue(session, session.queue().enter(name, std::move(value), limit, std::move(done), life));
   };
   return {name, std::move(begin)};
 }

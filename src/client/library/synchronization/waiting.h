@@ -35,7 +35,8 @@ struct Awaitable {
 };
 
 // The place of a lock or a leadership.
-Awaitable<client::Place> first_place_wait(const std::string& name, std::string value);
+Awaitable<client::Place> first_place_wait(const std::string& name, std::string value,
+                                          client::Life life = client::Life::Starting);
 // The place that `rule` grants. Fails with the error of `rule`, if any.
 Awaitable<client::Place> ruled_place_wait(const std::string& name, Result<client::QueueRule> rule);
 inline client::Revision ruled_token(const client::Place& place) { return place.granted; }

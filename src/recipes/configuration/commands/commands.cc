@@ -3,6 +3,7 @@
 
 #include <vector>
 
+#include "program/cli/keep_trying.h"
 #include "recipes/configuration/format.h"
 
 namespace witan::cli {
@@ -53,7 +54,8 @@ std::vector<Parameter> config_follow_parameters() {
            .help = "the name of this follower in pushes and in the status (default HOST:PID)",
            .value = "ID"},
           config_duration_flag("--limit", "how long each COMMAND may run (default 10s)", 1),
-          config_duration_flag("--ttl", "pushes wait this long for this follower after it died (default 10s)", 1000)};
+          config_duration_flag("--ttl", "pushes wait this long for this follower after it died (default 10s)", 1000),
+          kKeepTrying};
 }
 
 constexpr std::string_view kConfigPushHelp =

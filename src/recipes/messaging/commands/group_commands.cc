@@ -15,11 +15,13 @@
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/client_command.h"
+#include "program/cli/keep_trying.h"
 #include "program/cli/key_text.h"
 #include "program/cli/subcommand.h"
 #include "program/cli/terminal.h"
 #include "program/cli/until_signal.h"
 #include "witan/messenger.h"
+#include "witan/troubles.h"
 
 namespace witan::cli {
 namespace {
@@ -131,7 +133,7 @@ int join_group(const Client& client, const ClientCommand& command, const Argumen
   options.data = arguments.text("--data");
   options.concurrency = static_cast<size_t>(arguments.number("--concurrency", 8));
   if (const Result<> found = os::find_program(arguments.program[0]); !found) return fail_program(found.error());
-  if (const Result<> found = find_server(client); !found) return fail_reading(command, "join " + name, found.error());
+  if (const Result<> found = check_start(client); !found) return fail_reading(command, "join " + name, found.error());
   // The default stays on loopback, because a port without TLS is open to every caller.
   if (command.connection.context && !arguments.has("--listen") && !arguments.has("--advertise"))
     print_error("witan: only this machine can call the member; for others, add --listen 0.0.0.0:0 and see --call-cert");
@@ -151,6 +153,8 @@ int join_group(const Client& client, const ClientCommand& command, const Argumen
     fail_without_advice("join " + name, start->result.error());
     return start->result.error().code == Code::Timeout ? kNotObtained : kError;
   }
+  // No refusal ends a member, so no refusal may end the printing of its events either.
+  keep_trying(client);
   print_error(fmt::format("witan: {} is a member of {} at {}", options.id, name, start->result->address));
   while (signal == 0) signal = wait_for_end_signal(signals, Duration::max());
 
@@ -259,6 +263,7 @@ Subcommand join_subcommand() {
            {"--ttl", GroupKind::Duration, "a silent member is removed after this time (default: 10s)", "DURATION",
             false, 1000},
            {"--wait", GroupKind::Duration, "give up if the id is not free within this time", "DURATION", false, 1},
+           kKeepTrying,
            kCallCacert,
            kCallCert,
            kCallKey,

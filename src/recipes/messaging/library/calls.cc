@@ -47,10 +47,11 @@ void MessengerCalls::on_events(std::vector<messaging::Event> events) {
 }
 
 void MessengerCalls::on_refused(Error error) {
-  loop_.post([this, error = std::move(error)] {
-    caller_.refuse(error);
-    subscribers_.end(error);
-  });
+  loop_.post([this, error = std::move(error)] { caller_.refuse(error); });
+}
+
+void MessengerCalls::end_subscriptions(Error error) {
+  loop_.post([this, error = std::move(error)] { subscribers_.end(error); });
 }
 
 void MessengerCalls::end() {

@@ -41,6 +41,7 @@ class MessengerCalls {
   // Take the events and refusals of a messaging::Follower.
   void on_events(std::vector<messaging::Event> events);
   void on_refused(Error error);
+  void end_subscriptions(Error error);
   // Cancels all operations, and ends the subscriptions and the thread.
   void end();
 

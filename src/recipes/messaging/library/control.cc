@@ -31,29 +31,39 @@ MessengerControl::MessengerControl(client::Session& session, const std::string& 
                        if (!events.empty()) calls_->on_events(std::move(events));
                        if (membership_ != nullptr) membership_->proceed();
                      },
-                 .on_refused =
-                     [this](const Error& error) {
-                       calls_->on_refused(error);
-                       end_start(error);
-                     }}),
+                 .on_refused = [this](const Error& error) { on_view_refused(error); }}),
       broadcaster_(session, messaging::Keys(group), options.id, rng_.fork("broadcasts")) {}
 
 void MessengerControl::start(std::shared_ptr<MessengerService> service, const Wait& wait, Done<Peer> done) {
   service_ = std::move(service);
+  last_refusal_.clear();
   self_.address = service_->address();
   Waiter<Peer>& waiter = starting_.emplace(loop_, std::move(done));
   messaging::Membership::Handlers handlers;
   handlers.on_claim = [this] { service_->open(); };
   handlers.on_joined = [this](const messaging::Member& member) { end_start(peers_of({member})[0]); };
   // The end runs later, because it destroys the membership.
-  handlers.on_refused = [this, end = waiter.guard.wrap([this](const Error& error) { end_start(error); })](Error error) {
-    loop_.post([end = end, error = std::move(error)]() mutable { end(error); });
-  };
+  handlers.on_refused = [this, end = waiter.guard.wrap([this](const Error& error) {
+    on_start_refused(error);
+  })](Error error) { loop_.post([end = end, error = std::move(error)]() mutable { end(error); }); };
   membership_ =
       std::make_unique<messaging::Membership>(session_, follower_, self_, Rng(rng_.next()), std::move(handlers));
   waiter.limit(loop_, wait, [this] {
-    end_start(Error{Code::Timeout, fmt::format("the wait for {} ended: {}", group_, membership_->obstacle())});
+    const std::string refusal = last_refusal_.empty() ? "" : "; the last refusal was: " + last_refusal_;
+    end_start(
+        Error{Code::Timeout, fmt::format("the wait for {} ended: {}{}", group_, membership_->obstacle(), refusal)});
   });
+}
+
+void MessengerControl::on_view_refused(const Error& error) {
+  calls_->on_refused(error);
+  if (!session_.api().resumption().waits(error, client::Life::Running)) calls_->end_subscriptions(error);
+  on_start_refused(error);
+}
+
+void MessengerControl::on_start_refused(const Error& error) {
+  last_refusal_ = error.message;
+  if (!session_.api().resumption().waits(error, client::Life::Starting)) end_start(error);
 }
 
 void MessengerControl::end_start(Result<Peer> result) {

@@ -55,6 +55,10 @@ class MessengerControl {
     std::optional<std::stop_callback<Task>> on_stop;
   };
 
+  // Fails the calls that lack a view. Also ends the subscriptions and the start, unless the client waits.
+  void on_view_refused(const Error& error);
+  // Ends the start, unless the client waits.
+  void on_start_refused(const Error& error);
   void end_start(Result<Peer> result);
   enum class Order : uint8_t { ViewFirst, PortFirst };
   void stop_service(Order order);
@@ -72,7 +76,8 @@ class MessengerControl {
   std::shared_ptr<MessengerService> service_;          // null unless the program is a member or joins
   std::unique_ptr<messaging::Membership> membership_;  // likewise
   std::optional<Waiter<Peer>> starting_;
-  size_t stopping_ = 0;  // services that finish their calls
+  std::string last_refusal_;  // since the call of start(); empty: none
+  size_t stopping_ = 0;       // services that finish their calls
   std::list<Waiter<void>> leaving_;
   Guard guard_;
 };
