@@ -2,6 +2,7 @@
 
 import re
 import signal
+import subprocess
 
 import pytest
 
@@ -27,8 +28,12 @@ def start(programs):
     """start(program, *arguments) runs a program until the end of the test."""
     running = []
 
+    def without_log(argv, **options):
+        """The examples report an outage on standard error, at no fixed moment."""
+        return subprocess.Popen(argv, **options | {"stderr": None})
+
     def start_program(name, *arguments):
-        running.append(harness.RunningProcess([programs / name, *arguments], interactive=False))
+        running.append(harness.RunningProcess([programs / name, *arguments], interactive=False, popen=without_log))
         return running[-1]
 
     yield start_program
