@@ -72,7 +72,7 @@ MODULES = {
     "core/node": Module((BASE, ENV, WIRE, AUTH, "core/raft", "core/store", "core/wal", "core/peer")),
     SERVING: Module(BELOW_API, API_SEES),
     "services/status": Module((BASE, WIRE)),
-    INVENTORY: Module((BASE, WIRE)),
+    INVENTORY: Module((BASE, WIRE), ("core/store/quota_limits.h",)),
     REGISTRY: Module((BASE, ENV, WIRE)),
     MESH: Module((BASE, AUTH, WIRE), libraries=("openssl",)),
     "services/proxy": Module((BASE, ENV, WIRE, MESH), HTTP_ON_LOOP),

@@ -170,17 +170,32 @@ groups:
         expr: max by (job) (witan_services_down{job=~"witan.*"} and on (job, instance) etcd_server_has_leader == 1) > 0
         for: 2m
         labels: {severity: critical}
-        annotations: {summary: "a service of {{ $labels.job }} has only critical instances"}
+        annotations: {summary: "a service of {{ $labels.job }} has only critical instances, or all have crashed"}
       - alert: WitanInstancesFailing
         expr: max by (job) (witan_failing{job=~"witan.*", kind="service"} and on (job, instance) etcd_server_has_leader == 1) > 0
         for: 15m
         labels: {severity: info}
-        annotations: {summary: "a service of {{ $labels.job }} has a critical instance"}
+        annotations: {summary: "a service of {{ $labels.job }} has a critical or unchecked instance, or has vanished"}
       - alert: WitanQueueFailing
         expr: max by (job) (witan_failing{job=~"witan.*", kind="queue"} and on (job, instance) etcd_server_has_leader == 1) > 0
         for: 15m
         labels: {severity: warning}
-        annotations: {summary: "a queue of {{ $labels.job }} has failed tasks, a failing schedule or no worker"}
+        annotations: {summary: "a queue of {{ $labels.job }} has failed or stalled tasks, a failing schedule or no worker"}
+      - alert: WitanTasksStalled
+        expr: max by (job, reason) (witan_tasks_stalled{job=~"witan.*"} and on (job, instance) etcd_server_has_leader == 1) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "due tasks of {{ $labels.job }} do not start: {{ $labels.reason }}"}
+      - alert: WitanScheduleStopped
+        expr: max by (job) (witan_schedules_stopped{job=~"witan.*"} and on (job, instance) etcd_server_has_leader == 1) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "a schedule of {{ $labels.job }} makes no tasks"}
+      - alert: WitanDataAtRisk
+        expr: max by (job) (witan_partitions_at_risk{job=~"witan.*"} and on (job, instance) etcd_server_has_leader == 1) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "a partition of a placement of {{ $labels.job }} may lack acknowledged writes"}
       - alert: WitanPartitionUnavailable
         expr: max by (job) (witan_partitions_unavailable{job=~"witan.*"} and on (job, instance) etcd_server_has_leader == 1) > 0
         for: 2m
@@ -190,7 +205,7 @@ groups:
         expr: max by (job) (witan_failing{job=~"witan.*", kind="placement"} and on (job, instance) etcd_server_has_leader == 1) > 0
         for: 15m
         labels: {severity: warning}
-        annotations: {summary: "a placement of {{ $labels.job }} has failed or missing replicas"}
+        annotations: {summary: "a placement of {{ $labels.job }} has a problem with its replicas, data, capacity or controller"}
       - alert: WitanConfigurationBehind
         expr: max by (job) (witan_failing{job=~"witan.*", kind="configuration"} and on (job, instance) etcd_server_has_leader == 1) > 0
         for: 10m

@@ -338,7 +338,7 @@ tests:
         alertname: WitanServiceDown
         exp_alerts:
           - exp_labels: {severity: critical, job: witan}
-            exp_annotations: {summary: "a service of witan has only critical instances"}
+            exp_annotations: {summary: "a service of witan has only critical instances, or all have crashed"}
   - interval: 1m
     input_series:
       - series: 'witan_failing{job="witan", instance="n1", kind="service"}'
@@ -350,7 +350,7 @@ tests:
         alertname: WitanInstancesFailing
         exp_alerts:
           - exp_labels: {severity: info, job: witan}
-            exp_annotations: {summary: "a service of witan has a critical instance"}
+            exp_annotations: {summary: "a service of witan has a critical or unchecked instance, or has vanished"}
   - interval: 1m
     input_series:
       - series: 'witan_failing{job="witan", instance="n1", kind="queue"}'
@@ -362,7 +362,43 @@ tests:
         alertname: WitanQueueFailing
         exp_alerts:
           - exp_labels: {severity: warning, job: witan}
-            exp_annotations: {summary: "a queue of witan has failed tasks, a failing schedule or no worker"}
+            exp_annotations: {summary: "a queue of witan has failed or stalled tasks, a failing schedule or no worker"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_tasks_stalled{job="witan", instance="n1", reason="stuck"}'
+        values: 1x30
+      - series: 'etcd_server_has_leader{job="witan", instance="n1"}'
+        values: 1x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanTasksStalled
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, reason: stuck}
+            exp_annotations: {summary: "due tasks of witan do not start: stuck"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_schedules_stopped{job="witan", instance="n1"}'
+        values: 1x30
+      - series: 'etcd_server_has_leader{job="witan", instance="n1"}'
+        values: 1x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanScheduleStopped
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan}
+            exp_annotations: {summary: "a schedule of witan makes no tasks"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_partitions_at_risk{job="witan", instance="n1"}'
+        values: 1x30
+      - series: 'etcd_server_has_leader{job="witan", instance="n1"}'
+        values: 1x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanDataAtRisk
+        exp_alerts:
+          - exp_labels: {severity: critical, job: witan}
+            exp_annotations: {summary: "a partition of a placement of witan may lack acknowledged writes"}
   - interval: 1m
     input_series:
       - series: 'witan_partitions_unavailable{job="witan", instance="n1"}'
@@ -386,7 +422,7 @@ tests:
         alertname: WitanReplicasFailing
         exp_alerts:
           - exp_labels: {severity: warning, job: witan}
-            exp_annotations: {summary: "a placement of witan has failed or missing replicas"}
+            exp_annotations: {summary: "a placement of witan has a problem with its replicas, data, capacity or controller"}
   - interval: 1m
     input_series:
       - series: 'witan_failing{job="witan", instance="n1", kind="configuration"}'
@@ -494,6 +530,12 @@ tests:
       - series: 'witan_failing{job="witan", instance="n1", kind="configuration"}'
         values: 0x30
       - series: 'witan_survey_incomplete{job="witan", instance="n1"}'
+        values: 0x30
+      - series: 'witan_tasks_stalled{job="witan", instance="n1", reason="stuck"}'
+        values: 0x30
+      - series: 'witan_schedules_stopped{job="witan", instance="n1"}'
+        values: 0x30
+      - series: 'witan_partitions_at_risk{job="witan", instance="n1"}'
         values: 0x30
     promql_expr_test:
       - {expr: "count_over_time(ALERTS[28m])", eval_time: 28m, exp_samples: []}

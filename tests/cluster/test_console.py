@@ -537,6 +537,21 @@ def test_first_page_names_failing_applications_until_they_are_repaired(page, tmp
         page.click("Configurations").sees("/shop/limits ok 2 1 0")
 
 
+def test_crashed_service_is_shown_with_the_way_to_clear_it(page, make_cluster):
+    server = make_cluster(1)[0]
+    with client.Client(server.endpoint) as etcd:
+        etcd.call("LeaseGrant", TTL=600, ID=1)
+        for key in (b"/witan/writers/1/pay/host/1", b"/witan/services/pay/host/1"):
+            etcd.put(key, b"{}", lease=1)
+        page.open(server.endpoint, "services").sees("pay 1 1 passing")
+        etcd.call("LeaseRevoke", ID=1)
+    page.sees("pay 0 lost", "no instance since")
+    picture(page, "lost-services")
+    page.click("Cluster").sees("Service pay: no instance since", "crashed", within=".attention.warn")
+    page.click("pay").sees("witan del /witan/lost-services/pay")
+    picture(page, "lost-service")
+
+
 def test_first_page_says_what_it_has_not_checked_or_shown(page, make_cluster):
     cluster = make_cluster(1, start=False)
     cluster[0].consul_listen = "off"

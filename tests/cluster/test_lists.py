@@ -100,6 +100,8 @@ def test_lists_span_pages_and_work_on_etcd_too(subject, reference):
                 etcd.call("Txn", success=[{"request_put": put} for put in puts])
             etcd.put(b"/q/state/inner/state/tasks/1", FAILED_TASK)
         assert {row["name"]: row["failed"] for row in listed(server, "queues")} == {"/q": 5000, "/q/state/inner": 1}
+        warning = run_witan("list", "queues", endpoints=server.endpoint, code=0).stderr
+        assert ("does not send the ages" in warning) == (server is reference[0])
         leases = listed(server, "leases")
         assert [(row["lease"], row["ttl_s"], row["keys"]) for row in leases] == [("1", 600, 5000), ("2", 600, 0)]
         assert 500 < leases[0]["remaining_s"] <= 600

@@ -2,17 +2,11 @@
 // judges only the members, and a healthy cluster can hold applications that fail.
 import { call } from "../api";
 import { utf8, visible } from "../bytes";
-import { counted, duration, number } from "../format";
+import { duration } from "../format";
 import { type Live, useLive } from "../live";
 import { href } from "../route";
 import { RecipeLink, type RecipeState, type Survey } from "./recipes";
-
-interface Service {
-  name: string;
-  critical: number;
-  warning: number;
-  passing: number;
-}
+import type { Service } from "./services";
 
 const SHOWN = 8; // of each kind, so that one kind cannot push the others off the screen
 const RECIPE_KINDS = [
@@ -30,10 +24,9 @@ const More = ({ count, noun, page }: { count: number; noun: string; page: string
 
 const FailingServices = ({ services }: { services: Service[] }): JSX.Element => (
   <>
-    {services.slice(0, SHOWN).map(({ name, critical, warning, passing }) => (
+    {services.slice(0, SHOWN).map(({ name, problems }) => (
       <li key={name}>
-        Service <a href={href("services", { name: utf8(name) })}>{visible(name)}</a>: {number(critical)} of{" "}
-        {counted(critical + warning + passing, "instance")} critical
+        Service <a href={href("services", { name: utf8(name) })}>{visible(name)}</a>: {problems?.join(", ")}
       </li>
     ))}
     <More count={services.length} noun="service" page="services" />
@@ -44,7 +37,7 @@ const FailingRecipes = (props: { recipes: RecipeState[]; title: string; page: st
   <>
     {props.recipes.slice(0, SHOWN).map((recipe) => (
       <li key={recipe.name}>
-        {props.title} <RecipeLink of={recipe} />: {recipe.problems.join(", ")}
+        {props.title} <RecipeLink of={recipe} />: {visible(recipe.problems.join(", "))}
       </li>
     ))}
     <More count={props.recipes.length} noun={props.title.toLowerCase()} page={props.page} />
@@ -64,7 +57,7 @@ export function Attention(): JSX.Element {
   const liveRecipes = useLive("failing recipes", () => call<Survey<RecipeState>>("recipes", { kind: "failing" }));
   const survey = liveRecipes.data;
   // The member sends the worst services first, so its limit leaves out the healthy ones.
-  const services = (liveServices.data?.found ?? []).filter(({ critical }) => critical > 0);
+  const services = (liveServices.data?.found ?? []).filter(({ problems }) => problems);
   const recipes = survey?.found ?? [];
   const fails = services.length + recipes.length > 0;
   const isCut = survey?.more || survey?.incomplete;

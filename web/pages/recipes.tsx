@@ -1,7 +1,7 @@
 // The list of locks, groups, queues, placements or configurations that a survey of all keys has found.
 import type { ReactNode } from "react";
 import { call } from "../api";
-import { type Bytes, show } from "../bytes";
+import { type Bytes, show, visible } from "../bytes";
 import { duration, number } from "../format";
 import { useLive } from "../live";
 import { Badge, Empty, Filter, Loaded, Notice, Table } from "../parts";
@@ -94,7 +94,7 @@ export const Names = (props: Listing): JSX.Element => (
               {recipe.problems.length === 0 && <Badge tone="good">ok</Badge>}
               {recipe.problems.map((problem) => (
                 <div key={problem}>
-                  <Badge tone="bad">{problem}</Badge>
+                  <Badge tone="bad">{visible(problem)}</Badge>
                 </div>
               ))}
             </td>

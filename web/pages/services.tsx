@@ -3,11 +3,15 @@ import { call } from "../api";
 import { decode, utf8, visible } from "../bytes";
 import { number } from "../format";
 import { useLive } from "../live";
-import { Badge, Empty, Filter, Loaded, Shown, Table, type Tone } from "../parts";
+import { Badge, Empty, Filter, Loaded, Notice, Shown, Table, type Tone } from "../parts";
 import { go, href, type Query } from "../route";
 
 export type Status = "passing" | "warning" | "critical";
-type Service = Record<Status, number> & { name: string };
+export interface Service extends Record<Status, number> {
+  name: string;
+  problems?: string[];
+  key?: string; // of the record of a service that has lost all instances
+}
 export interface Check {
   name: string;
   status: Status;
@@ -51,6 +55,8 @@ function Services({ filter }: { filter: string }): JSX.Element {
                     {number(service[status])} {status}
                   </Badge>
                 ))}
+                {service.key && <Badge tone="bad">lost</Badge>}
+                {service.critical === 0 && service.problems?.join(", ")}
               </td>
             </tr>
           ))}
@@ -132,12 +138,26 @@ export function Instances(request: { service?: string; node?: string; filter: st
   return <Loaded live={live}>{table}</Loaded>;
 }
 
+/** Explains why a service has no instance. */
+function Loss({ service }: { service: string }): JSX.Element | null {
+  const live = useLive(service, () => call<Found<Service>>("services", { filter: service }));
+  const lost = live.data?.found.find(({ name, key }) => key && name.toLowerCase() === service.toLowerCase());
+  if (!lost) return null;
+  return (
+    <Notice tone="bad">
+      This service has {lost.problems?.join(", ")}. Start an instance, or clear this report with{" "}
+      <code>witan del {lost.key}</code>.
+    </Notice>
+  );
+}
+
 export function ServicesPage({ query }: { query: Query }): JSX.Element {
   const service = decode(query.name ?? "") ?? "";
   const filter = decode(query.filter ?? "") ?? "";
   return (
     <>
       <h1>{service ? `Service ${visible(service)}` : "Services"}</h1>
+      {service && <Loss service={service} />}
       <Filter
         label={service ? "Id, node or address" : "Name"}
         value={query.filter}

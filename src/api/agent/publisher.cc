@@ -31,6 +31,7 @@ std::optional<PublicRecord> public_record(const discovery::View& view, const std
     registry::Check check = *own;
     check.agent_kind = own->probe.kind;
     check.probe = {.interval = own->probe.interval, .timeout = own->probe.timeout};
+    check.agent_deregister_after = own->deregister_after;
     check.deregister_after = {};
     check.origin = registry::kOriginAgent;
     return PublicRecord{encode(check), api::consul::digest_of(check)};

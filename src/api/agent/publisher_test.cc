@@ -26,6 +26,14 @@ TEST_F(Publishing, RegistrationIsInTheCatalogWhenItIsAnswered) {
   EXPECT_EQ(status("service:web"), "none");
 }
 
+TEST_F(Publishing, ServiceThatItsCheckHasDeregisteredIsReportedAsLost) {
+  call("PUT agent/service/register",
+       R"({"Name":"web","Check":{"TTL":"5s","Status":"passing","DeregisterCriticalServiceAfter":"1m"}})");
+  call("PUT agent/check/fail/service:web");
+  loop.run_for(seconds(75));
+  EXPECT_TRUE(member->live_view().view().find("/witan/lost-services/web"));
+}
+
 TEST_F(Publishing, CheckCannotReplaceSerfHealth) {
   EXPECT_EQ(call("PUT agent/check/register", R"({"ID":"serfHealth","Name":"x","TTL":"9s"})").status, 400);
   EXPECT_EQ(status("serfHealth"), "passing");

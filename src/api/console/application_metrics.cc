@@ -7,10 +7,10 @@
 #include <utility>
 #include <vector>
 
-#include <absl/strings/match.h>
 #include <fmt/format.h>
 
-#include "services/registry/catalog.h"
+#include "services/discovery/loss_recorder.h"
+#include "services/discovery/service_health.h"
 
 namespace witan::console {
 namespace {
@@ -27,7 +27,15 @@ constexpr env::Metric kFailingApplications{
     "witan_failing", env::MetricKind::Gauge,
     "Services, queues, placements and configurations that the first page of the console names, by `kind`."};
 constexpr env::Metric kServicesDown{"witan_services_down", env::MetricKind::Gauge,
-                                    "Services whose instances are all critical."};
+                                    "Services whose instances are all critical or have all crashed."};
+constexpr env::Metric kTasksStalled{"witan_tasks_stalled", env::MetricKind::Gauge,
+                                    "Due tasks that do not start, by `reason`."};
+constexpr env::Metric kStallAge{"witan_task_stall_seconds", env::MetricKind::Gauge,
+                                "Time for which the oldest task of `witan_tasks_stalled` has been due."};
+constexpr env::Metric kSchedulesStopped{"witan_schedules_stopped", env::MetricKind::Gauge,
+                                        "Schedules whose tick is overdue, or that report an error."};
+constexpr env::Metric kPartitionsAtRisk{"witan_partitions_at_risk", env::MetricKind::Gauge,
+                                        "Partitions of strict placements that may lack acknowledged writes."};
 constexpr env::Metric kTasksByState{"witan_tasks", env::MetricKind::Gauge, "Stored tasks of all queues, by `state`."};
 constexpr env::Metric kReplicasByState{"witan_replicas", env::MetricKind::Gauge,
                                        "Replicas of all placements, by `state`: serving, missing or failed."};
@@ -42,6 +50,16 @@ constexpr env::Metric kSurveyIncomplete{
     "witan_survey_incomplete", env::MetricKind::Gauge,
     "1 if `witan_failing` leaves out recipes, because there are too many of one kind."};
 
+void add_stalls(env::MetricPage& page, const inventory::Summary& summary) {
+  page.add(kSchedulesStopped, static_cast<double>(summary.stopped_schedules));
+  for (const inventory::Stall& stall : summary.stalls) {
+    page.add(kTasksStalled, static_cast<double>(stall.tasks), fmt::format(R"(reason="{}")", name_of(stall.reason)));
+    // A page sums its values, and this metric is a maximum.
+    const double longest = page.value(kStallAge.name, "").value_or(0);
+    page.add(kStallAge, std::max(0.0, static_cast<double>(stall.age_s) - longest));
+  }
+}
+
 void add_recipe_figures(env::MetricPage& page, RecipeKind kind, const inventory::Summary& summary) {
   const auto figure = [&](std::string_view name) { return static_cast<double>(summary.figure(name)); };
   const auto add_states = [&](const env::Metric& metric, std::initializer_list<std::string_view> states) {
@@ -49,10 +67,13 @@ void add_recipe_figures(env::MetricPage& page, RecipeKind kind, const inventory:
   };
   page.add(kFailingApplications, summary.problems.empty() ? 0 : 1, fmt::format(R"(kind="{}")", name_of(kind)));
   switch (kind) {
-    case RecipeKind::Queue: return add_states(kTasksByState, {"waiting", "running", "done", "failed", "cancelled"});
+    case RecipeKind::Queue:
+      add_stalls(page, summary);
+      return add_states(kTasksByState, {"waiting", "running", "done", "failed", "cancelled"});
     case RecipeKind::Configuration: return page.add(kFollowersBehind, figure("behind"));
     case RecipeKind::Placement:
       add_states(kReplicasByState, {"serving", "missing", "failed"});
+      page.add(kPartitionsAtRisk, static_cast<double>(summary.partitions_at_risk));
       return page.add(kPartitionsUnavailable, figure("unavailable"));
   }
 }
@@ -64,37 +85,23 @@ using CountSlice = Function<bool(env::MetricPage&)>;
 CountSlice count_recipes(RecipeKind kind, const Survey::Recipes& recipes) {
   return [kind, next = recipes.begin(), end = recipes.end()](env::MetricPage& page) mutable {
     for (size_t count = 0; count < kCountedPerTurn && next != end; ++count, ++next) {
-      add_recipe_figures(page, kind, next->second->summary());
+      add_recipe_figures(page, kind, next->second->summary(inventory::Sight::All));
     }
     return next == end;
   };
 }
 
-// The catalog has the instances of a service next to each other, so only one service is counted at a time.
-CountSlice count_services(const std::shared_ptr<const registry::Catalog>& catalog) {
-  struct Service {
-    std::string name;
-    size_t instances = 0;
-    size_t critical = 0;
-
-    void add_to(env::MetricPage& page) const {
-      page.add(kFailingApplications, critical > 0 ? 1 : 0, R"(kind="service")");
-      page.add(kServicesDown, critical > 0 && critical == instances ? 1 : 0);
+CountSlice count_services(const discovery::View& view) {
+  return [walk = discovery::ServiceWalk(view.catalog().snapshot(), losses_in(view))](env::MetricPage& page) mutable {
+    double failing = 0;
+    double down = 0;
+    for (const discovery::ServiceHealth& service : walk.next(kCountedPerTurn)) {
+      if (!service.problems().empty()) ++failing;
+      if (service.is_down()) ++down;
     }
-  };
-  return [catalog, cursor = catalog->service_cursor(""), service = Service()](env::MetricPage& page) mutable {
-    for (size_t count = 0; count < kCountedPerTurn && cursor.size() > 0; ++count) {
-      const registry::ServicePtr& instance = cursor.take().second;
-      if (!absl::EqualsIgnoreCase(instance->name, service.name)) {
-        service.add_to(page);
-        service = {.name = instance->name};
-      }
-      ++service.instances;
-      if (catalog->instance(instance).status() == registry::Status::Critical) ++service.critical;
-    }
-    if (cursor.size() > 0) return false;
-    service.add_to(page);
-    return true;
+    page.add(kFailingApplications, failing, R"(kind="service")");
+    page.add(kServicesDown, down);
+    return walk.is_done();
   };
 }
 
@@ -121,13 +128,17 @@ void ApplicationMetrics::add_up(const SurveyPtr& survey) {
   figures.add(kSurveyIncomplete, std::ranges::any_of(survey->recipes, is_full) ? 1 : 0);
   // An empty recipe of each kind adds zeros, so that each series exists even if the cluster has no such recipe.
   for (const RecipeKind kind : {RecipeKind::Queue, RecipeKind::Placement, RecipeKind::Configuration}) {
-    add_recipe_figures(figures, kind, inventory::RecipeState::make(kind)->summary());
+    add_recipe_figures(figures, kind, inventory::RecipeState::make(kind, "", {})->summary(inventory::Sight::All));
+  }
+  figures.add(kStallAge, 0);
+  for (const std::string_view reason : inventory::kStallReasons) {
+    figures.add(kTasksStalled, 0, fmt::format(R"(reason="{}")", reason));
   }
   std::vector<CountSlice> work;
   work.reserve(survey->recipes.size() + 1);
   for (const auto& [kind, recipes] : survey->recipes) work.push_back(count_recipes(kind, recipes));
   // A member without a registry knows no services. It has no series for them, because a zero would be a guess.
-  if (const auto view = view_of(context_)) work.push_back(count_services((*view)->catalog().snapshot()));
+  if (const auto view = view_of(context_)) work.push_back(count_services(**view));
 
   context_.turns.add([this, survey, begun = context_.loop.now(), work = std::move(work),
                       figures = std::move(figures)]() mutable {

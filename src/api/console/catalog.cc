@@ -10,6 +10,8 @@
 
 #include "api/console/call.h"
 #include "services/discovery/clearance.h"
+#include "services/discovery/loss_recorder.h"
+#include "services/discovery/service_health.h"
 #include "services/registry/catalog.h"
 
 namespace witan::console {
@@ -45,22 +47,16 @@ struct ByStatus {
   }
 };
 
-struct ServiceSummary {
-  std::string name;
-  std::array<size_t, 3> instances{};  // by status
+// Failing services come first in the list.
+Status rank_of(const discovery::ServiceHealth& service) {
+  if (!service.problems().empty()) return Status::Critical;
+  return service.count(Status::Warning) > 0 ? Status::Warning : Status::Passing;
+}
 
-  Status worst() const {
-    for (const Status status : kWorstFirst) {
-      if (instances[static_cast<size_t>(status)] > 0) return status;
-    }
-    return Status::Passing;
-  }
-};
-
-void write_summary(wire::JsonWriter& out, const ServiceSummary& service) {
-  out.open('{').field("name", service.name);
-  for (const Status status : kWorstFirst)
-    out.field(status_name(status), service.instances[static_cast<size_t>(status)]);
+void write_summary(wire::JsonWriter& out, const discovery::ServiceHealth& service) {
+  out.open('{').field("name", service.name).optional("problems", service.problems());
+  for (const Status status : kWorstFirst) out.field(status_name(status), service.count(status));
+  if (service.loss) out.field("lost", name_of(service.loss->cause)).field("key", discovery::loss_key(service.name));
   out.close('}');
 }
 
@@ -105,7 +101,7 @@ void write_node(wire::JsonWriter& out, const NodeSummary& summary) {
   out.close('}');
 }
 
-// The instances of a service or those on a node. Without a name, all instances.
+// The instances of a service or those on a node.
 struct Selection {
   std::string service;
   std::string node;
@@ -133,33 +129,27 @@ Result<> visit_instances(const CallPtr& call, const Selection& selection,
 }  // namespace
 
 Result<> list_services(const CallPtr& call) {
-  struct Services {
-    ByStatus<ServiceSummary> all;
-    ServiceSummary open;  // the instances of a service are adjacent
-    std::string open_id;
-
-    void close() {
-      if (!open.name.empty()) all.add(open.worst(), open);
-    }
-  };
   const std::string filter = absl::AsciiStrToLower(call->in("filter").text());
   TRY(call->document.check());
-  const auto services = std::make_shared<Services>();
-  const auto visit = [services, filter](const registry::Catalog& catalog, const registry::ServicePtr& instance) {
-    std::string id = absl::AsciiStrToLower(instance->name);
-    if (!id.contains(filter)) return;
-    if (id != services->open_id) {
-      services->close();
-      services->open = {.name = instance->name};
-      services->open_id = std::move(id);
-    }
-    ++services->open.instances[static_cast<size_t>(catalog.instance(instance).status())];
-  };
-  return visit_instances(call, {}, visit, [call, services] {
-    services->close();
-    services->all.write(call->out, write_summary);
-    call->finish({});
+  const discovery::View* const view = TRY(view_of(call->context));
+  const discovery::Clearance clearance{call->visitor.rights, call->visitor.subject};
+  std::vector<discovery::Loss> losses = losses_in(*view);
+  std::erase_if(losses, [&](const discovery::Loss& loss) {
+    return !clearance.may_read(auth::Resource::Service, loss.name) ||
+           !absl::AsciiStrToLower(loss.name).contains(filter);
   });
+  const auto shows = [clearance, filter](const registry::Service& instance) {
+    return clearance.sees(instance) && absl::AsciiStrToLower(instance.name).contains(filter);
+  };
+  call->context.turns.add([call, walk = discovery::ServiceWalk(view->catalog().snapshot(), std::move(losses), shows),
+                           all = ByStatus<discovery::ServiceHealth>()]() mutable {
+    for (const discovery::ServiceHealth& service : walk.next(kInstancesPerTurn)) all.add(rank_of(service), service);
+    if (!walk.is_done()) return false;
+    all.write(call->out, write_summary);
+    call->finish({});
+    return true;
+  });
+  return {};
 }
 
 Result<> list_instances(const CallPtr& call) {

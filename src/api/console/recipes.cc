@@ -13,6 +13,7 @@
 #include "api/console/walk.h"
 #include "services/discovery/clearance.h"
 #include "services/discovery/rows.h"
+#include "services/inventory/recipe_keys.h"
 
 namespace witan::console {
 namespace {
@@ -31,7 +32,12 @@ inventory::LockKind kind_of(Form form, const Survey::Line& line) {
   return kind;
 }
 
+store::KeyRange control_keys_of(const std::string& placement) {
+  return discovery::prefix_range(placement + std::string(inventory::placement::kControl));
+}
+
 void write_state(wire::JsonWriter& out, const inventory::Summary& summary) {
+  if (!summary.stalls.empty()) out.key("stalls").raw(summary.stalls_json());
   out.field("problems", summary.problems).key("figures").open('{');
   for (const auto& [name, value] : summary.figures) out.field(name, value);
   out.close('}');
@@ -76,6 +82,7 @@ struct Candidate {
   const Survey::Line* line = nullptr;             // of a lock or group
   const inventory::RecipeState* state = nullptr;  // of a queue, placement or configuration
   std::string_view kind{};
+  inventory::Sight sight = inventory::Sight::StateFolder;
 
   store::KeyRange keys() const {
     return folder.empty() ? store::KeyRange::single(*name) : discovery::prefix_range(*name + std::string(folder));
@@ -84,7 +91,8 @@ struct Candidate {
 
 // `kind` is "failing" for the queues, placements and configurations that have a problem. Such recipes also come first
 // in the list of their own kind, because a list is cut after kListedNames.
-std::vector<Candidate> candidates_of(const Survey& survey, std::string_view kind, const std::string& filter) {
+std::vector<Candidate> candidates_of(const Survey& survey, const Visitor& visitor, std::string_view kind,
+                                     const std::string& filter) {
   const std::string wanted = absl::AsciiStrToLower(filter);
   const auto matches = [&](const std::string& name) { return absl::AsciiStrToLower(name).contains(wanted); };
   std::vector<Candidate> found;
@@ -103,8 +111,12 @@ std::vector<Candidate> candidates_of(const Survey& survey, std::string_view kind
     if (kind != "failing" && !kind.starts_with(singular)) continue;
     for (const auto& [name, state] : recipes) {
       if (!matches(name)) continue;
-      std::vector<Candidate>& list = state->summary().problems.empty() ? healthy : found;
-      list.push_back({.name = &name, .folder = state_folder(recipe_kind), .state = state.get(), .kind = singular});
+      const bool sees_control =
+          recipe_kind == inventory::RecipeKind::Placement && visitor.may(auth::Verb::Read, control_keys_of(name));
+      const inventory::Sight sight = sees_control ? inventory::Sight::All : inventory::Sight::StateFolder;
+      std::vector<Candidate>& list = state->summary(sight).problems.empty() ? healthy : found;
+      list.push_back(
+          {.name = &name, .folder = state_folder(recipe_kind), .state = state.get(), .kind = singular, .sight = sight});
     }
   }
   if (kind != "failing") found.insert(found.end(), healthy.begin(), healthy.end());
@@ -138,10 +150,32 @@ struct Listing {
     bytes += one.name->size();
     call->out.open('{').field("name", base64_of(*one.name)).field(one.line != nullptr ? "kind" : "recipe", one.kind);
     if (one.line != nullptr) bytes += write_line(*call, one.form, *one.line, sessions);
-    if (one.state != nullptr) write_state(call->out, one.state->summary());
+    if (one.state != nullptr) write_state(call->out, one.state->summary(one.sight));
     call->out.close('}');
   }
 };
+
+void continue_listing(const std::shared_ptr<Listing>& listing);
+
+// `done` learns whether the store lets the visitor read the keys.
+void try_reading(Listing& listing, const store::KeyRange& keys, Function<void(bool)> done) {
+  ++listing.reads;
+  read_range(
+      listing.call->context, listing.call->visitor,
+      {.range = {keys.begin, keys.end}, .revision = listing.survey->revision, .count_only = true},
+      [done = std::move(done)](const Result<store::RangeResult>& counted) mutable { done(counted.has_value()); });
+}
+
+// The ACLs of znodes may also hide the control keys of a placement.
+void write_readable(const std::shared_ptr<Listing>& listing, const Candidate& readable) {
+  auto write = [listing, one = readable](bool sees_control) mutable {
+    if (!sees_control) one.sight = inventory::Sight::StateFolder;
+    listing->write(one);
+    continue_listing(listing);
+  };
+  if (readable.sight == inventory::Sight::StateFolder) return write(false);
+  try_reading(*listing, control_keys_of(*readable.name), std::move(write));
+}
 
 void continue_listing(const std::shared_ptr<Listing>& listing) {
   Call& call = *listing->call;
@@ -151,13 +185,9 @@ void continue_listing(const std::shared_ptr<Listing>& listing) {
     if (call.visitor.rights->is_root() || listing->is_readable_entry(one)) {
       listing->write(one);
     } else if (call.visitor.may(auth::Verb::Read, keys)) {
-      ++listing->reads;
-      return read_range(call.context, call.visitor,
-                        {.range = {keys.begin, keys.end}, .revision = listing->survey->revision, .count_only = true},
-                        [listing, &one](const Result<store::RangeResult>& counted) {
-                          if (counted) listing->write(one);
-                          continue_listing(listing);
-                        });
+      return try_reading(*listing, keys, [listing, &one](bool is_readable) {
+        is_readable ? write_readable(listing, one) : continue_listing(listing);
+      });
     }
   }
   call.out.close(']').optional("more", listing->next < listing->candidates.size());
@@ -179,7 +209,7 @@ Result<> list_recipes(const CallPtr& call) {
   call->context.surveyor.get(call->context, [call, kind, filter](const Result<SurveyPtr>& survey) {
     if (!survey) return call->finish(std::unexpected(survey.error()));
     call->out.key("found").open('[');
-    continue_listing(std::make_shared<Listing>(call, *survey, candidates_of(**survey, kind, filter)));
+    continue_listing(std::make_shared<Listing>(call, *survey, candidates_of(**survey, call->visitor, kind, filter)));
   });
   return {};
 }

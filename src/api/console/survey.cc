@@ -55,17 +55,27 @@ void Survey::add_size(const store::KeyVersion& key) {
   last_prefix_->second.bytes += key.key.size() + key.version->value.size();
 }
 
+inventory::RecipeState* Survey::state_of(const inventory::RecipeKey& key) {
+  Recipes& of_kind = recipes[key.kind];
+  if (const auto known = of_kind.find(key.name); known != of_kind.end()) return known->second.get();
+  const bool exists = inventory::RecipeState::proves_existence(key);
+  const auto early = key.kind == inventory::RecipeKind::Placement ? undefined_.find(key.name) : undefined_.end();
+  if (early != undefined_.end() && !exists) return early->second.get();
+  Recipes& list = exists ? of_kind : undefined_;
+  if (!has_room(list.size())) return nullptr;
+  if (early != undefined_.end()) return list.insert(undefined_.extract(early)).position->second.get();
+  return list.emplace(key.name, inventory::RecipeState::make(key.kind, key.name, cluster)).first->second.get();
+}
+
 size_t Survey::add_to_recipe(const store::KeyVersion& key) {
   const std::optional<inventory::RecipeKey> part = inventory::recipe_key_of(key.key);
-  if (!part) return 0;
-  Recipes& of_kind = recipes[part->kind];
-  auto recipe = of_kind.find(part->name);
-  if (recipe == of_kind.end()) {
-    if (!inventory::RecipeState::proves_existence(*part) || !has_room(of_kind.size())) return 0;
-    recipe = of_kind.emplace(part->name, inventory::RecipeState::make(part->kind)).first;
-  }
+  inventory::RecipeState* const state = part ? state_of(*part) : nullptr;
+  if (state == nullptr) return 0;
   const store::Version& version = *key.version;
-  recipe->second->add(*part, {version.value.view(), version.create_revision.value, version.lease != store::LeaseId(0)});
+  state->add(*part, {.value = version.value.view(),
+                     .create_revision = version.create_revision.value,
+                     .has_lease = version.lease != store::LeaseId(0),
+                     .written = {version.modified.ms()}});
   return version.value.size();
 }
 
@@ -103,7 +113,15 @@ void Surveyor::get(Context& context, Done done) {
   next_ = std::make_unique<Survey>();
   next_->begun = context.loop.now();
   next_->revision = context.client.revision();
-  read_from(context, store::KeyRange::all().begin);
+  next_->cluster.now = context.loop.wall();
+  context.client.status([this, &context](const node::Status& status) {
+    next_->cluster.has_space_alarm =
+        std::ranges::count(status.alarms, store::AlarmKind::NoSpace, &store::AlarmChange::kind) > 0;
+    context.client.quotas([this, &context](const std::vector<store::PrefixQuota>& quotas) {
+      for (const store::PrefixQuota& quota : quotas) next_->cluster.add_quota(quota);
+      read_from(context, store::KeyRange::all().begin);
+    });
+  });
 }
 
 // Most values are never read, so walk() must not count their bytes. The survey ends a walk itself when it has parsed

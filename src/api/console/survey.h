@@ -50,6 +50,7 @@ class Survey {
   std::map<std::string, Size, std::less<>> prefixes;  // see env::prefix_of(); small ones may be missing
   absl::flat_hash_map<int64_t, Owned> leases;
   bool incomplete = false;  // kMaxEntries was reached
+  inventory::ClusterFacts cluster;
   Instant begun;
   Duration took{};
   Instant due;               // the next survey is not made before
@@ -58,6 +59,8 @@ class Survey {
  private:
   void add_size(const store::KeyVersion& key);
   size_t add_to_recipe(const store::KeyVersion& key);
+  // Null if the key belongs to no recipe, or if there are too many.
+  inventory::RecipeState* state_of(const inventory::RecipeKey& key);
   void add_leased(const store::KeyVersion& key);
   // Null if there are too many.
   Line* line_of(std::string_view name, Form form);
@@ -65,6 +68,7 @@ class Survey {
   bool has_room(size_t entries);
 
   std::pair<const std::string, Size>* last_prefix_ = nullptr;
+  Recipes undefined_;  // placements whose definition has not been read, because it follows their control keys
 };
 
 using SurveyPtr = std::shared_ptr<const Survey>;

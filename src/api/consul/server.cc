@@ -28,6 +28,7 @@
 #include "core/store/feature_level.h"
 #include "services/checks/check_runner.h"
 #include "services/discovery/configured.h"
+#include "services/discovery/loss_recorder.h"
 #include "services/discovery/reaper.h"
 #include "services/discovery/registration.h"
 #include "services/dns/recursion.h"
@@ -82,7 +83,7 @@ class Server::Impl final : public HttpHandler {
         encoder_(loop, options_.memory, [this] { return gate_.mode() == AccessMode::Deny; }),
         committer_(loop, client, live_, rng_.fork("ids"), parts_.log),
         queries_(loop, {live_, gate_, encoder_, http_, role.member}, rng_.fork("jitter")),
-        reaper_(loop, live_, committer_, parts_.log),
+        reaper_(loop, live_, committer_, parts_.log), losses_(loop, live_, committer_),
         context_{loop, live_, committer_, gate_, role.member, parts_.process, parts_.log},
         answerer_(context_, rng_.fork("dns")),
         recursion_({loop, answerer_, parts_.dialer.get(), options_.dns}, rng_.fork("recursion"), parts_.log),
@@ -349,6 +350,7 @@ class Server::Impl final : public HttpHandler {
   Committer committer_;
   Queries queries_;
   discovery::Reaper reaper_;
+  discovery::LossRecorder losses_;
   Context context_;
   // These four are of a member, and the last of them only in a secondary datacenter.
   std::optional<MemberMonitor> monitor_;

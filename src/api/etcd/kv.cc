@@ -42,6 +42,21 @@ bool accept(Service& service, CallKey call, std::string_view message, Request& r
   return true;
 }
 
+// Encodes `repeated uint64 times = 1000` of a RangeResponse, from which `witan list` takes the ages of tasks. Only a
+// page gets the field, because this function does not run in slices.
+std::string times_field(WallTime now, const store::RangeResult& result) {
+  constexpr size_t kMostTimes = 16'384;
+  if (result.items.size() > kMostTimes) return {};
+  std::string times;
+  put_varint(times, static_cast<uint64_t>(now.ms));
+  for (const store::KeyVersion& item : result.items) {
+    put_varint(times, static_cast<uint64_t>(item.version->modified.ms()));
+  }
+  std::string field;
+  FieldWriter(field).bytes(1000, times);
+  return field;
+}
+
 }  // namespace
 
 void kv_range(Service& service, CallKey call, std::string_view message) {
@@ -53,11 +68,14 @@ void kv_range(Service& service, CallKey call, std::string_view message) {
   if (const auto error = check(request)) return service.fail(call, *error);
   service.client().read(service.caller(call), lower(request), consistency_of(request.serializable),
                         {.wanted = service.transport().wanted(call), .placed = {}},
-                        [&service, call, keys_only = request.keys_only](node::Answer<node::Done> answer) {
+                        [&service, call, keys_only = request.keys_only,
+                         with_times = request.with_times](node::Answer<node::Done> answer) {
                           if (service.settle(call, answer) == nullptr) return;
                           auto& result = std::get<store::RangeResult>(answer->reply.result);
                           const Header header = service.header(result.revision, answer->term);
-                          reply_range(service, call, header, std::move(result), keys_only, answer->memory);
+                          std::string times = with_times ? times_field(service.loop().wall(), result) : std::string();
+                          reply_range(service, call, header, std::move(result), keys_only, answer->memory,
+                                      std::move(times));
                         });
 }
 

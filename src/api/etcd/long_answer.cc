@@ -166,9 +166,12 @@ size_t limit_ranges(store::Txn& txn, const env::MemoryBudget& memory) {
 }
 
 void reply_range(Service& service, CallKey call, const Header& header, store::RangeResult result, bool keys_only,
-                 const env::Reservation& reserved) {
-  const auto respond = [header, keys_only](const store::RangeResult& range, EncodedKeys* encoded) {
-    return range_response(header, range, keys_only, encoded);
+                 const env::Reservation& reserved, std::string further_fields) {
+  const auto respond = [header, keys_only, further = std::move(further_fields)](const store::RangeResult& range,
+                                                                                EncodedKeys* encoded) {
+    Chain response = range_response(header, range, keys_only, encoded);
+    if (!further.empty()) response.append(std::string_view(further));
+    return response;
   };
   const KeyList keys{&result.items, kRangeKeys, !keys_only};
   if (is_short({&keys, 1})) return service.transport().reply(call, respond(result, nullptr));

@@ -2,6 +2,8 @@
 // P4c).
 #pragma once
 
+#include <string>
+
 #include "api/etcd/encode.h"
 #include "api/etcd/service.h"
 #include "core/store/command.h"
@@ -20,7 +22,7 @@ size_t limit_ranges(store::Txn& txn, const env::MemoryBudget& memory);
 // transaction fails if its reply exceeds Options::memory. The reply of a delete is only counted, because the
 // client cannot ask for these keys again.
 void reply_range(Service& service, CallKey call, const Header& header, store::RangeResult result, bool keys_only,
-                 const env::Reservation& reserved);
+                 const env::Reservation& reserved, std::string further_fields = {});
 void reply_delete(Service& service, CallKey call, const Header& header, store::DeleteResult result,
                   const env::Reservation& reserved);
 void reply_txn(Service& service, CallKey call, const Header& header, store::TxnResult result, TxnShape shape,

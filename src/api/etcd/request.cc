@@ -25,6 +25,7 @@ void read_number(FieldReader& fields, RangeRequest& out) {
     case 11: out.max_mod = fields.sint(); break;
     case 12: out.min_create = fields.sint(); break;
     case 13: out.max_create = fields.sint(); break;
+    case 1000: out.with_times = fields.boolean(); break;
     default: break;
   }
 }

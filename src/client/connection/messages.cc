@@ -35,12 +35,14 @@ struct EtcdFormat : MessageFormat {
     v.field(11, m.max_mod_revision);
     v.field(12, m.min_create_revision);
     v.field(13, m.max_create_revision);
+    v.field(1000, m.with_times);
   }
   static void fields(auto& v, Is<RangeResponse> auto& m) {
     v.field(1, m.header);
     v.field(2, m.kvs);
     v.field(3, m.more);
     v.field(4, m.count);
+    v.field(1000, m.times);
   }
   static void fields(auto& v, Is<PutRequest> auto& m) {
     v.field(1, m.key);

@@ -60,12 +60,15 @@ struct RangeRequest {
   Revision max_mod_revision = 0;
   Revision min_create_revision = 0;
   Revision max_create_revision = 0;
+  bool with_times = false;  // asks for RangeResponse::times; etcd and release 0.4 skip the field
 };
 struct RangeResponse {
   ResponseHeader header;
   std::vector<KeyValue> kvs;
   bool more = false;  // the limit left out some keys
   int64_t count = 0;  // number of keys in the range, without limit and filters
+  // Varints of milliseconds since 1970: the time of the member, and then the stamp of each key's last write.
+  std::string times{};
 };
 
 struct PutRequest {

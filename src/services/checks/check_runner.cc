@@ -4,13 +4,20 @@
 #include <utility>
 
 #include "services/discovery/registration.h"
+#include "services/discovery/service_health.h"
 
 namespace witan::checks {
 namespace {
 
 constexpr Duration kCheckerTtl = seconds(5);
+constexpr Duration kLongestGrace = seconds(300);
+constexpr Duration kDoubtAgainAfter = seconds(5);
 constexpr Duration kShortestInterval = seconds(1);
 constexpr Duration kDefaultInterval = seconds(10);
+
+Duration interval_of(const registry::Probe& probe) {
+  return probe.interval == Duration::zero() ? kDefaultInterval : std::max(probe.interval, kShortestInterval);
+}
 
 // The address that "localhost" means in the target of a check; may be empty.
 std::string local_address_of(const registry::Check& check, const registry::Catalog& catalog) {
@@ -38,10 +45,14 @@ std::optional<registry::Status> Streak::add(const registry::Probe& probe, regist
 
 // A job waits for its interval, waits in the queue, runs its probe, and writes the result, one after the other.
 struct CheckRunner::Job {
-  Job(env::Loop& loop, ProbeQueue& queue, registry::CheckPtr of) : check(std::move(of)), timer(loop), ticket(queue) {}
+  Job(env::Loop& loop, ProbeQueue& queue, registry::CheckPtr of)
+      : check(std::move(of)), timer(loop), expiry(loop), ticket(queue) {}
 
   registry::CheckPtr check;  // as in the view
   env::Timer timer;
+  env::Timer expiry;
+  std::string shortage;  // the reason why the last probe could not start; empty if it has started
+  uint64_t results = 0;  // the number of conclusive results
   ProbeQueue::Ticket ticket;
   Streak streak;
   Guard guard;
@@ -120,7 +131,13 @@ void CheckRunner::examine(const std::string& key) {
   if (!mine) return;
   // A new instance is critical until its first probe, so that probe comes soon. Many probes are spread over more time.
   const Duration spread = std::clamp<Duration>(milliseconds(jobs_.size()), milliseconds(200), kDefaultInterval);
-  wait(*(jobs_[key] = std::make_unique<Job>(loop_, queue_, check)), Duration(rng_.between(0, spread.count())));
+  renew(*(jobs_[key] = std::make_unique<Job>(loop_, queue_, check)), Duration(rng_.between(0, spread.count())));
+}
+
+void CheckRunner::renew(Job& job, Duration delay) {
+  const Duration grace = std::clamp<Duration>(interval_of(job.check->probe), discovery::kCheckGrace, kLongestGrace);
+  job.expiry.start(delay + grace, [this, &job] { doubt(job); });
+  wait(job, delay);
 }
 
 void CheckRunner::wait(Job& job, Duration delay) {
@@ -141,28 +158,49 @@ ProbeRequest CheckRunner::request_of(const registry::Check& check) const {
 
 void CheckRunner::on_result(Job& job, ProbeResult result) {
   const registry::Probe& probe = job.check->probe;
-  const Duration interval =
-      probe.interval == Duration::zero() ? kDefaultInterval : std::max(probe.interval, kShortestInterval);
+  const Duration interval = interval_of(probe);
+  job.shortage = result.conclusive ? "" : result.summary;
   if (!result.conclusive) {
     // The delay is random, so that a lasting shortage does not always hit the same checks.
     const int64_t longest = std::min(interval, kDefaultInterval).count();
     return wait(job, Duration(rng_.between(longest / 2, longest)));
   }
+  job.expiry.cancel();
+  ++job.results;
   const std::optional<registry::Status> status = job.streak.add(probe, result.status);
   // A failure does not improve a critical check to a warning.
   const bool improves_by_failure = status != result.status && job.check->status == registry::Status::Critical;
   if (!status || improves_by_failure ||
       !is_worth_writing(live_.view(), *job.check, *status, result.output, loop_.wall())) {
-    return wait(job, interval);
+    return renew(job, interval);
   }
-  // The job ends if its check is deleted, changed or moved. Its result is then dropped. The job of a moved check
-  // lives until the rescan reaches its key, so the plan checks the assignment again.
-  auto plan = [this, &job, alive = job.guard.watch(), status,
+  result.status = *status;
+  write(job, std::move(result), [this, &job, interval](const Result<>& written) {
+    // After a refusal the old result still counts, so a long interval must not pass.
+    renew(job, written ? interval : std::min(interval, kDefaultInterval));
+  });
+}
+
+void CheckRunner::doubt(Job& job) {
+  job.expiry.start(kDoubtAgainAfter, [this, &job] { doubt(job); });
+  // The timeout of a running probe gives a result.
+  if (job.check->status != registry::Status::Passing || job.ticket.is_running()) return;
+  const std::string reason =
+      job.shortage.empty() ? "too many other probes are running" : "the probe cannot start: " + job.shortage;
+  write(job, {registry::Status::Warning, discovery::below(discovery::kNotChecked, reason), reason},
+        [](const Result<>&) {});
+}
+
+// The job ends if its check is deleted, changed or moved. Its result is then dropped, and also after a newer result.
+// The job of a moved check lives until the rescan reaches its key, so the plan checks the assignment again.
+void CheckRunner::write(Job& job, ProbeResult result, Function<void(Result<>)> done) {
+  auto plan = [this, &job, alive = job.guard.watch(), number = job.results,
                result = std::move(result)](discovery::Draft& draft) -> Result<> {
-    if (!alive.expired() && is_mine(*job.check)) report(draft, *job.check, *status, result.output, result.summary);
+    if (alive.expired() || job.results != number || !is_mine(*job.check)) return {};
+    report(draft, *job.check, result.status, result.output, result.summary);
     return {};
   };
-  committer_.run(std::move(plan), job.guard.wrap([this, &job, interval](const Result<>&) { wait(job, interval); }));
+  committer_.run(std::move(plan), job.guard.wrap(std::move(done)));
 }
 
 }  // namespace witan::checks

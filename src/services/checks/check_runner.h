@@ -3,6 +3,9 @@
 // While the registry has probes, each member keeps a key below registry::kCheckers alive. registry::checker_of()
 // assigns each check to one of these members. The leader expires the key of a member that is gone, which moves its
 // checks.
+//
+// A result that cannot be renewed, because its probe cannot start or finds no place in the queue, becomes a warning. It
+// does not become critical, because a shortage on this member must not end the sessions and registrations of others.
 #pragma once
 
 #include <cstdint>
@@ -52,9 +55,15 @@ class CheckRunner final : private discovery::ViewObserver {
   void enlist();
   bool is_mine(const registry::Check& check) const;
   void examine(const std::string& key);
+  // Probes after `delay`, and sets the time at which the present result expires.
+  void renew(Job& job, Duration delay);
   void wait(Job& job, Duration delay);
   ProbeRequest request_of(const registry::Check& check) const;
   void on_result(Job& job, ProbeResult result);
+  // Takes the status Passing from a check whose next result is overdue. Repeats itself until that result arrives.
+  void doubt(Job& job);
+  // Calls `done` unless the job has ended.
+  void write(Job& job, ProbeResult result, Function<void(Result<>)> done);
 
   env::Loop& loop_;
   discovery::LiveView& live_;

@@ -52,6 +52,7 @@ class ProbeQueue::Ticket {
 
   // Calls `request` at each start of the probe, and `done` once. Requires that the last probe has called its `done`.
   void submit(Function<ProbeRequest()> request, Function<void(ProbeResult)> done);
+  bool is_running() const { return run_ != nullptr; }
 
  private:
   friend class ProbeQueue;

@@ -118,7 +118,8 @@ class NetworkProbe : public TimedProbe, protected env::ConnectionHandler {
  protected:
   virtual void on_connected() {}
   void on_bytes(std::string_view) override {}
-  void on_timeout() override { on_closed("i/o timeout"); }
+  // Guards tell an unreachable machine from a hanging program by this text.
+  void on_timeout() override { on_closed(dialing_ + "i/o timeout"); }
   void on_closed(std::string_view reason) override { abort({Code::Unavailable, std::string(reason)}); }
 
   // The certificate must match the host as the target has it, also if the address of the node replaces that host.
@@ -129,7 +130,9 @@ class NetworkProbe : public TimedProbe, protected env::ConnectionHandler {
     const bool is_local = address.is_loopback() || address.is_wildcard();
     if (is_local && !setup_.request.localhost.empty()) address.host = setup_.request.localhost;
     connection_ = nullptr;
+    dialing_ = fmt::format("dial tcp {}: ", address.text());
     operation_ = setup_.dialer.dial(address, std::move(tls), [this, address](auto made) {
+      dialing_.clear();
       if (!made)
         return abort({made.error().code, fmt::format("dial tcp {}: {}", address.text(), made.error().message)});
       if (exchange_) return exchange_->send(std::make_unique<http::Connection>(std::move(*made)));
@@ -140,6 +143,9 @@ class NetworkProbe : public TimedProbe, protected env::ConnectionHandler {
   }
 
   void write(std::string_view bytes) { connection_->write(Chain(bytes)); }
+
+ private:
+  std::string dialing_;  // the beginning of an error; empty once the connection exists
 };
 
 class TcpProbe final : public NetworkProbe {
@@ -328,7 +334,7 @@ class EnvProber final : public Prober {
   void warn(std::string_view summary) {
     if (loop_.now() < next_warning_) return;
     next_warning_ = loop_.now() + kShortageWarningInterval;
-    log_.warn("health checks keep their status, because this member cannot start probes: {}", summary);
+    log_.warn("health checks are not renewed, because this member cannot start probes: {}", summary);
   }
 
   env::Loop& loop_;

@@ -96,6 +96,25 @@ TEST_F(Probes, ShortageOfTheMemberKeepsTheStatus) {
   EXPECT_EQ(stored("a").status, Health::Critical);
 }
 
+TEST_F(Probes, LastingShortageEndsPassingAlsoAtTheQuota) {
+  put("a", {.kind = Kind::Tcp, .target = "h:1", .interval = seconds(1)}, Health::Passing);
+  member_.reach_quota();
+  for (const Instant end = loop_.now() + seconds(22); loop_.now() < end;) refuse(Code::Exhausted);
+  EXPECT_EQ(stored("a").status, Health::Warning);
+  EXPECT_TRUE(stored("a").output.starts_with("Not checked: the probe cannot start"));
+  accept();
+  EXPECT_EQ(stored("a").status, Health::Passing);
+}
+
+TEST_F(Probes, ProbeWithoutAPlaceEndsPassingButARunningProbeDoesNot) {
+  for (const char* id : {"a", "b", "c"}) {
+    put(id, {.kind = Kind::Tcp, .target = "h:1", .timeout = seconds(300)}, Health::Passing);
+  }
+  loop_.run_for(seconds(30));
+  EXPECT_EQ(stored("a").status, Health::Passing);
+  EXPECT_EQ(stored("b").output, "Not checked: too many other probes are running");
+}
+
 TEST_F(Probes, ScriptInAKeyNeverRuns) {
   put("a", {.kind = Kind::Script, .target = "/bin/true"});
   loop_.run_for(seconds(60));

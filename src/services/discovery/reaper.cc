@@ -4,6 +4,7 @@
 
 #include "services/discovery/entries.h"
 #include "services/discovery/registration.h"
+#include "services/discovery/service_health.h"
 
 namespace witan::discovery {
 namespace {
@@ -14,7 +15,7 @@ constexpr size_t kDutiesAtOnce = 256;
 // After the end of its lease, a client agent has this time to report again. The lease also ends if the members stood
 // still, and the agent then needs one attempt and one pause.
 constexpr Duration kAgentGrace = seconds(4);
-constexpr Duration kFailedAgentLifetime = seconds(72 * 3600);  // as in Consul
+constexpr Duration kFailedAgentLifetime = seconds(72 * 3600);  // as in Consul; also for a lost service
 // A check that has never passed may belong to a program that is still starting. Consul has this minimum for all checks.
 constexpr Duration kShortestStart = seconds(60);
 
@@ -25,6 +26,11 @@ std::optional<Duty> duty_of_check(const View& view, const registry::Check& check
     }
     return view.find(heartbeat_key(check)) ? std::nullopt : std::optional(Duty{Duty::Kind::FailAgent, kAgentGrace});
   }
+  const bool is_passing_script =
+      check.status == registry::Status::Passing && check.probe.kind == registry::CheckKind::Script;
+  const registry::CheckPtr silence = is_passing_script ? view.catalog().check(check.node, kFailureCheck) : nullptr;
+  if (silence)
+    return Duty{Duty::Kind::DoubtScript, kCheckGrace, std::max(check.source.modified, silence->source.created)};
   if (check.status != registry::Status::Critical) {
     if (check.probe.kind == registry::CheckKind::Ttl && !view.find(heartbeat_key(check)))
       return Duty{Duty::Kind::ExpireTtl};
@@ -45,6 +51,7 @@ bool has_failed_check(const View& view, const Session& session) {
 std::optional<Duty> duty_of(const View& view, std::string_view key, bool has_passed) {
   const Cell cell = cell_of(view.find(key));
   if (!cell) return std::nullopt;
+  if (key.starts_with(kLostServices)) return Duty{Duty::Kind::Delete, kFailedAgentLifetime, cell.modified};
   if (key.starts_with(kLockDelays)) {
     const Duration delay = std::min(wire::parse_duration(cell.value).value_or(Duration::zero()), kMaxLockDelay);
     return Duty{Duty::Kind::Delete, delay, cell.modified};
@@ -74,6 +81,9 @@ void perform(Draft& draft, const std::string& key, Duty::Kind kind) {
     case Duty::Kind::DeleteNode: return delete_node(draft, check->node);
     case Duty::Kind::FailAgent:
       return report(draft, *check, registry::Status::Critical, "Agent not live or unreachable", "the agent is silent");
+    case Duty::Kind::DoubtScript:
+      return report(draft, *check, registry::Status::Warning,
+                    below(kNotChecked, "the member that runs the script is silent"), "its member is silent");
     case Duty::Kind::ExpireTtl: break;
   }
   const std::string last = check->output.empty() ? "" : " (last output before timeout follows): " + check->output;
@@ -92,6 +102,10 @@ void Reaper::on_key(std::string_view key) {
   if (key.starts_with(kHeartbeats)) return examine(below(registry::kChecks, key.substr(kHeartbeats.size())));
   examine(std::string(key));
   for (const std::string& dependent : live_.view().dependents(key)) examine(dependent);
+  const registry::Catalog& catalog = live_.view().catalog();
+  const registry::CheckPtr failure = key.ends_with(kFailureCheck) ? catalog.check_at(key) : nullptr;
+  if (!failure) return;
+  for (const registry::CheckPtr& check : catalog.checks_on(failure->node)) examine(check->source.key);
 }
 
 // A check may have passed during the gap, so all delays start again.

@@ -25,6 +25,7 @@ struct Duty {
     BreakLock,
     EndSession,
     ExpireTtl,
+    DoubtScript,  // the only member that can run the script is silent
     Deregister,
     FailAgent,
     DeleteNode

@@ -68,6 +68,20 @@ TEST_F(Reaping, ExpiredSessionReleasesItsLockAndThenItsLockDelayAlsoAtTheQuota) 
   EXPECT_EQ(lifetime_of("/witan/lock-delays/consul/l"), seconds(3));
 }
 
+TEST_F(Reaping, ScriptOfASilentMemberStopsPassing) {
+  put(registry::Check{
+      .node = "a", .id = "c", .status = Status::Passing, .probe = {.kind = registry::CheckKind::Script}});
+  const registry::Check silence{.node = "a", .id = "_server_health", .service_id = "consul"};
+  put(silence);
+  loop.run_for(seconds(10));
+  erase(key_of(silence));
+  loop.run_for(seconds(60));
+  EXPECT_EQ(check("a", "c")->status, Status::Passing);
+  put(silence);
+  loop.run_for(seconds(21));
+  EXPECT_EQ(check("a", "c")->status, Status::Warning);
+}
+
 TEST_F(Reaping, SilentTtlCheckFailsEndsItsSessionAndLeavesAlsoAtTheQuota) {
   add_instance(Status::Passing, seconds(5));
   lock("c");

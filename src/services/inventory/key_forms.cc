@@ -20,6 +20,8 @@ constexpr std::pair<std::string_view, RecipeKind> kStateKeys[] = {{queue::kSched
                                                                   {configuration::kHistory, RecipeKind::Configuration},
                                                                   {configuration::kOffer, RecipeKind::Configuration},
                                                                   {configuration::kReports, RecipeKind::Configuration},
+                                                                  {placement::kControllers, RecipeKind::Placement},
+                                                                  {placement::kHolders, RecipeKind::Placement},
                                                                   {placement::kDefinition, RecipeKind::Placement},
                                                                   {placement::kLive, RecipeKind::Placement},
                                                                   {placement::kReplicas, RecipeKind::Placement}};
@@ -63,7 +65,8 @@ std::optional<RecipeKey> recipe_key_of(std::string_view key) {
   static_assert(queue::kState == configuration::kState);
   for (size_t slash = key.find('/'); slash != kNowhere; slash = key.find('/', slash + 1)) {
     const std::string_view tail = key.substr(slash);
-    if (!tail.starts_with(queue::kState) && !tail.starts_with(placement::kView)) continue;  // true for most keys
+    const bool is_control = tail.starts_with(placement::kControl) && std::ranges::count(tail, '/') == 3;
+    if (!is_control && !tail.starts_with(queue::kState) && !tail.starts_with(placement::kView)) continue;  // most keys
     for (const auto& [folder, kind] : kStateKeys) {
       const bool matches = folder.ends_with('/') ? tail.starts_with(folder) : tail == folder;
       if (matches) return RecipeKey{kind, key.substr(0, slash), folder, tail.substr(folder.size())};

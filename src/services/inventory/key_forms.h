@@ -19,7 +19,8 @@ struct RecipeKey {
   std::string_view rest;    // "invoice-17"
 };
 
-// Recognizes only the keys from which the state of a recipe follows. They are all in state_folder().
+// Recognizes only the keys from which the state of a recipe follows. They are in state_folder(), except for the
+// controllers and holders of a placement.
 std::optional<RecipeKey> recipe_key_of(std::string_view key);
 // "/state/" or "/view/"
 std::string_view state_folder(RecipeKind kind);

@@ -26,6 +26,7 @@ class RecipeStateTest : public ::testing::Test {
   // Registers the participants a, b and c with the revisions 1, 2 and 3.
   void define_two_partitions(std::string_view states) {
     for (const char* key : {"/view/live/a/f", "/view/live/b/f", "/view/live/c/f"}) put(key);
+    keys_["/name/control/controllers/f"] = {R"({"format":1})", 1, true};
     put("/view/definition", fmt::format(R"("partitions":2,"replicas":2,"states":[{},{{"name":"offline"}}])", states));
   }
   void report(const std::string& path, std::string_view state) {
@@ -33,12 +34,12 @@ class RecipeStateTest : public ::testing::Test {
   }
 
   Summary summary(RecipeKind kind) const {
-    const auto state = RecipeState::make(kind);
+    const auto state = RecipeState::make(kind, "/name", {});
     for (const auto& [name, stored] : keys_) {
       const std::optional<RecipeKey> key = recipe_key_of(name);
       if (key && key->kind == kind) state->add(*key, {stored.value, stored.created, stored.has_lease});
     }
-    return state->summary();
+    return state->summary(Sight::All);
   }
 
   static constexpr std::string_view kWithPrimary = R"({"name":"primary","bound":1},{"name":"replica"},{"name":"copy"})";
@@ -61,6 +62,8 @@ TEST_F(RecipeStateTest, TasksOfOtherWritersCountAndUnreadableTasksDoNot) {
   put_text("/state/tasks/cut", R"({"format":1,"state":"failed)");
   put("/state/tasks/strange", R"("state":"strange")");
   EXPECT_THAT(summary(RecipeKind::Queue).problems, ElementsAre("3 failed tasks"));
+  put("/state/workers/00/a");
+  EXPECT_THAT(summary(RecipeKind::Queue).problems, ElementsAre("3 failed tasks", "3 unreadable records"));
 }
 
 TEST_F(RecipeStateTest, UnfinishedWorkIsAProblemOnlyWithoutAWorker) {
@@ -106,6 +109,32 @@ TEST_F(RecipeStateTest, UnreadableDefinitionIsAProblemOnlyWithParticipants) {
   put("/view/live/a/f");
   report("a/2/0", "");
   EXPECT_THAT(summary(RecipeKind::Placement).problems, ElementsAre("the definition is unreadable"));
+}
+
+TEST_F(RecipeStateTest, PlacementWhoseReplicasAllServeReportsItsControllerAndItsData) {
+  const auto problems = [this] { return summary(RecipeKind::Placement).problems; };
+  put("/view/live/a/f", R"("storage":"disk")");
+  put_text("/view/definition", R"({"format":2,"partitions":1,"states":[{"name":"p","bound":1},{"name":"off"}]})");
+  report("a/1/0", "p");
+  EXPECT_THAT(problems(), ElementsAre("no controller"));
+  put("/control/controllers/b", R"("lacks_capacity":true)");
+  put("/control/controllers/a", R"("problem":"the planner has failed")");
+  EXPECT_THAT(problems(), ElementsAre("the participants lack the capacity for all replicas"));
+  put("/control/controllers/b");  // is now the younger candidate
+  EXPECT_THAT(problems(), ElementsAre("the controller reports an error"));
+  put("/control/controllers/a");
+
+  const std::string holder = R"("holders":[{"id":"a","storage":"disk"}])";
+  put("/control/holders/0", holder);
+  EXPECT_THAT(problems(), IsEmpty());
+  put("/control/holders/0", R"("holders":[{"id":"a","storage":"lost"}])");
+  EXPECT_THAT(problems(), ElementsAre("1 partition with too few online holders to take writes"));
+  put("/control/holders/0", holder + R"(,"versions":{"skipped":[{"id":"b"}]})");
+  EXPECT_THAT(problems(), ElementsAre("1 partition that may lack acknowledged writes"));
+  put("/control/holders/0", holder + R"(,"versions":{"skipped":[{"id":"b","newer":{"token":5}}]})");
+  EXPECT_THAT(problems(), ElementsAre("1 partition stopped by diverged data"));
+  put_text("/control/holders/0", "?");
+  EXPECT_EQ(summary(RecipeKind::Placement).partitions_at_risk, 1U);
 }
 
 TEST_F(RecipeStateTest, FollowerIsBehindUnlessItUsesTheActiveOrTheOfferedVersion) {

@@ -226,6 +226,7 @@ std::string encode(const Check& check) {
   if (check.status == Status::Critical && check.deregister_after > Duration::zero()) {
     out.optional("has_passed", check.has_passed);
   }
+  out.optional("agent_deregister_after", check.agent_deregister_after);
   out.optional("agent_kind", kind_name(check.agent_kind)).optional("origin", check.origin);
   write_probe(out, check.probe);
   return out.close('}').take();
@@ -295,6 +296,7 @@ Result<Check> decode_check(Source source, std::string_view value) {
     check.unnamed = check.name.empty();
     check.has_passed = *status != Status::Critical || in["has_passed"].flag();
     check.probe = TRY(read_probe(in));
+    check.agent_deregister_after = in["agent_deregister_after"].duration();
     const auto agent_kind = std::ranges::find(kKindNames, in["agent_kind"].text());
     if (agent_kind != kKindNames.end()) check.agent_kind = static_cast<CheckKind>(agent_kind - kKindNames.begin());
     check.origin = in["origin"].text();

@@ -151,6 +151,7 @@ struct Check {
   bool has_passed = false;      // the status is or was not critical; stored only with `deregister_after`
   Probe probe;
   CheckKind agent_kind = CheckKind::Manual;  // of a check that a client agent runs; the kind of `probe` is then Manual
+  Duration agent_deregister_after{};         // of such a check; only the agent acts on this time
   std::string origin;
   Source source;
 };

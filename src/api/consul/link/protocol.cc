@@ -20,6 +20,11 @@ uint64_t digest_of(registry::Service service) {
   return digest_of_value(encode(service));
 }
 
-uint64_t digest_of(const registry::Check& check) { return digest_of_value(encode(check)); }
+// A member of release 0.4 drops `agent_deregister_after`, and its digest must match that of a newer agent.
+uint64_t digest_of(const registry::Check& check) {
+  registry::Check portable = check;
+  portable.agent_deregister_after = {};
+  return digest_of_value(encode(portable));
+}
 
 }  // namespace witan::api::consul

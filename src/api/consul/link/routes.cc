@@ -271,16 +271,16 @@ Result<std::string> plan_publication(const Request& request, Draft& draft, Gate&
   return denied.empty() ? "" : wire::JsonWriter().open('{').field("denied", denied).close('}').take();
 }
 
-// Writes only the failures of the stored checks in a publication, which pass every quota.
+// Writes only the worsened statuses of the stored checks in a publication, which pass every quota.
 Result<> plan_failures(const Request& request, Draft& draft) {
   if (!owns_node(draft, request)) return {};
   draft.author() = request.author;
   const wire::JsonDocument document(request.body);
   for (const auto& [key, value] : document.root()["put"].text_map()) {
     const Result<registry::Check> check = own_record(registry::decode_check({key}, value), request);
-    if (!check || check->status != registry::Status::Critical) continue;
+    if (!check) continue;
     std::optional<registry::Check> stored = find_check(draft, check->node, check->id);
-    if (!stored || stored->origin != kOriginAgent || stored->status == registry::Status::Critical) continue;
+    if (!stored || stored->origin != kOriginAgent || stored->status >= check->status) continue;
     stored->status = check->status;
     stored->output = check->output;
     TRY(put_check(draft, *stored));

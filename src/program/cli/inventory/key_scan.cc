@@ -7,6 +7,7 @@
 #include "client/connection/pager.h"
 #include "client/library/access.h"
 #include "client/library/engine.h"
+#include "foundation/base/coding.h"
 #include "program/cli/cluster/progress.h"
 
 namespace witan::cli {
@@ -44,6 +45,22 @@ Result<> scan_range(const Client& client, const client::RangeRequest& range, con
 
 Result<> scan_prefix(const Client& client, const std::string& prefix, const VisitKey& visit) {
   return scan_range(client, request_for_prefix(prefix), visit);
+}
+
+Result<> scan_with_times(const Client& client, const std::string& prefix,
+                         const std::function<void(const client::KeyValue&, KeyTimes)>& visit) {
+  client::RangeRequest range = request_for_prefix(prefix);
+  range.with_times = true;
+  return scan_pages(client, range, [&](const client::RangeResponse& page) {
+    ByteReader times(page.times);
+    const auto next_time = [&times] {
+      constexpr uint64_t kLatest_ms = uint64_t{1} << 48;
+      const uint64_t ms = times.varint();
+      return WallTime{ms < kLatest_ms ? static_cast<int64_t>(ms) : 0};
+    };
+    const WallTime now = next_time();
+    for (const client::KeyValue& key : page.kvs) visit(key, {.now = now, .written = next_time()});
+  });
 }
 
 Result<> scan_names(const Client& client, const std::string& prefix, const VisitKey& visit) {

@@ -1,4 +1,4 @@
-// `witan list`: the queues, placements, configurations, locks, groups and leases of a cluster.
+// `witan list`: the services, queues, placements, configurations, locks, groups and leases of a cluster.
 //
 // The store has no index of recipes. So each command reads the names of all keys below its prefix, and then only the
 // values of the recipes that it has recognized. The commands use only etcd's API, so they also work on etcd.
@@ -20,6 +20,8 @@
 #include "program/cli/actions.h"
 #include "program/cli/cluster/calls.h"
 #include "program/cli/inventory/key_scan.h"
+#include "program/cli/inventory/recipe_reader.h"
+#include "program/cli/inventory/registry_copy.h"
 #include "program/cli/key_text.h"
 #include "program/cli/status.h"
 #include "program/cli/terminal.h"
@@ -55,6 +57,7 @@ class Row {
     return add("problems", texts.empty() ? "-" : absl::StrJoin(texts, ", "),
                wire::JsonWriter().field("problems", texts).take());
   }
+  void only_in_json(std::string field) { fields_.push_back(std::move(field)); }
 
   const std::vector<std::string>& titles() const { return titles_; }
   const std::vector<std::string>& cells() const { return cells_; }
@@ -87,17 +90,37 @@ Result<Rows> read_recipes(const Client& client, const std::string& prefix) {
     }
   }));
   Rows rows;
+  if (names.empty()) return rows;
+  RecipeReader reader(client, Kind);
   for (const std::string& name : names) {
-    const auto state = RecipeState::make(Kind);
-    TRY(scan_prefix(client, name + std::string(state_folder(Kind)), [&](const client::KeyValue& key) {
-      const auto part = inventory::recipe_key_of(key.key);
-      const bool is_own = part && part->kind == Kind && part->name == name;  // the folder may contain other recipes
-      if (is_own) state->add(*part, {key.value, key.create_revision, key.lease != 0});
-    }));
-    const inventory::Summary summary = state->summary();
+    const inventory::Summary summary = TRY(reader.read(name));
     Row& row = rows.emplace_back().text("name", name);
     for (const auto& [figure, value] : summary.figures) row.number(figure, value);
     row.problems(summary.problems);
+    if (!summary.stalls.empty()) row.only_in_json(R"("stalls":)" + summary.stalls_json());
+  }
+  if (Kind == RecipeKind::Queue && reader.lacks_times()) {
+    print_error("witan: this server does not send the ages of keys, so running tasks are not checked for progress");
+  }
+  return rows;
+}
+
+Result<Rows> read_services(const Client& client, const std::string& name) {
+  const RegistryCopy copy = TRY(read_registry_for(client, name));
+  Rows rows;
+  for (const discovery::ServiceHealth& service : copy.health()) {
+    if (!name.empty() && registry::segment(name) != registry::segment(service.name)) continue;
+    Row& row = rows.emplace_back().text("name", service.name);
+    for (const auto status : {registry::Status::Passing, registry::Status::Warning, registry::Status::Critical}) {
+      row.number(status_name(status), service.count(status));
+    }
+    row.problems(service.problems());
+    if (!service.loss) continue;
+    row.only_in_json(json_field("lost", name_of(service.loss->cause)));
+    row.only_in_json(json_field("key", discovery::loss_key(service.name)));
+  }
+  if (!copy.has_losses && (name.empty() || rows.empty())) {
+    print_error(fmt::format("witan: crashed services are left out, because you may not read {}", registry::kRoot));
   }
   return rows;
 }
@@ -260,8 +283,27 @@ Subcommand list_of(std::string_view name, std::string_view summary) {
   return {name, summary, kHelp, {prefix}, Subcommand::Program::None, run};
 }
 
+constexpr std::string_view kHelpOfServices = R"(Examples:
+  witan list services
+      prints each service with its instances by health, and also the services whose instances have all crashed
+
+A crashed service is listed until it has an instance again, or for three days.
+`witan del /witan/lost-services/NAME` clears the report of a service that you no longer run.
+)";
+
+Subcommand list_of_services() {
+  const auto run = [](const Client& client, const ClientCommand& command, const Arguments& arguments) {
+    const Result<Rows> rows = read_services(client, arguments.text("NAME"));
+    return rows ? print_rows(command, "", rows) : fail_reading(command, "read the registry", rows.error());
+  };
+  const Parameter name{.name = "NAME", .help = "the service (default: all)"};
+  return {"services", "Print the services with their problems.", kHelpOfServices, {name}, Subcommand::Program::None,
+          run};
+}
+
 std::vector<Subcommand> all_lists() {
-  return {list_of<read_recipes<RecipeKind::Queue>>("queues", "Print the task queues with their workers and tasks."),
+  return {list_of_services(),
+          list_of<read_recipes<RecipeKind::Queue>>("queues", "Print the task queues with their workers and tasks."),
           list_of<read_recipes<RecipeKind::Placement>>("placements", "Print the placements with their replicas."),
           list_of<read_recipes<RecipeKind::Configuration>>("configurations",
                                                            "Print the configurations with their followers."),
@@ -274,7 +316,7 @@ std::vector<Subcommand> all_lists() {
 }  // namespace listing
 
 CommandFamily list_commands() {
-  return {"list", "List queues, placements, configurations, locks, groups or leases.", listing::all_lists()};
+  return {"list", "List services, queues, placements, configurations, locks, groups or leases.", listing::all_lists()};
 }
 
 }  // namespace witan::cli
