@@ -8,6 +8,7 @@
 #include "foundation/env/timer.h"
 #include "foundation/os/loop.h"
 #include "foundation/os/network.h"
+#include "program/server/early_dns.h"
 #include "program/server/founding/startup_wait.h"
 
 namespace witan::server {
@@ -53,6 +54,7 @@ bool wait_for_network(const config::Config& config, const Supervisor& supervisor
   std::vector<env::Address> unchecked = required_listen_addresses(config);
   const std::string first_obstacle = network_obstacle(config, unchecked, log);
   if (first_obstacle.empty()) return true;
+  const EarlyDns early_dns(config.consul, log);
   os::Loop loop("network");
   founding::StartupWait wait(loop, supervisor, log, "the network");
   log.warn("{}", first_obstacle);

@@ -38,6 +38,7 @@
 #include "program/migrate/etcd/wrapped_state.h"
 #include "program/server/api_loop.h"
 #include "program/server/client_agent.h"
+#include "program/server/early_dns.h"
 #include "program/server/existing_data.h"
 #include "program/server/founding/arrive.h"
 #include "program/server/founding/entrance.h"
@@ -191,6 +192,7 @@ class MemberProcess {
   env::AcceptTarget registry_gate_;  // without a loop until the registry is added
   std::vector<std::string> served_;  // "etcd on 127.0.0.1:2379", for the log
   std::optional<os::Signals> signals_;
+  std::optional<EarlyDns> early_dns_;  // until serve_dns()
 
   bool ready_ = false;
   bool has_waited_for_leader_ = false;
@@ -230,6 +232,7 @@ int MemberProcess::run(const BackupReader& read_backup) {
   Result<std::vector<std::string>> secrets = read_mesh_secrets(config_, log_);
   if (!secrets) return fail_with(secrets.error());
   mesh_secrets_ = std::move(*secrets);
+  early_dns_.emplace(config_.consul, log_);
   if (const auto opened = open_node(read_backup); !opened) return fail_with(opened.error());
   for (const std::string& directory : config_.replaced_dirs) {
     if (const auto noted = supersede_export(disk_, directory, config_.data_dir); !noted)
@@ -524,6 +527,7 @@ Result<> MemberProcess::serve_udp() {
 }
 
 Result<> MemberProcess::serve_dns() {
+  early_dns_.reset();
   TRY(serve_api("DNS", ClientPort::Dns, config_.consul.dns_listen, &MemberProcess::add_dns));
   if (config_.consul.dns_listen) TRY(serve_udp());
   for (const env::Address& more : config_.consul.more_dns_listen) {

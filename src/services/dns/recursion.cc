@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -69,17 +70,27 @@ bool Recursion::is_own(const wire::DnsName& name) const {
   return is_below(parts_.options.domain) || is_below(parts_.options.alt_domain);
 }
 
-void Recursion::call(std::string query, DnsTransport transport, RecursorCall::Done done) {
-  const auto slot = calls_.emplace(calls_.end());
-  auto finish = [this, slot, done = std::move(done)](Result<std::string> response) mutable {
-    calls_.erase(slot);
+void Recursion::call(const std::string& query, DnsTransport transport, RecursorCall::Done done) {
+  auto finish = [this, done = std::move(done)](Result<std::string> response) mutable {
     if (!response)
       refusals_.add_request(parts_.loop.now(), "a client", "all recursors fail; " + response.error().message);
     done(std::move(response));
   };
-  *slot = std::make_unique<RecursorCall>(RecursorCall::Parts{parts_.loop, *parts_.dialer, parts_.options},
-                                         wire::with_dns_id(std::move(query), static_cast<uint16_t>(rng_.next())),
-                                         transport, std::move(finish));
+  start_call(order_.order(parts_.loop.now()), query, transport, std::move(finish));
+  const std::optional<size_t> silent = order_.due_for_test(parts_.loop.now());
+  if (silent && calls_.size() < kMaxCalls) start_call({*silent}, query, transport, [](const Result<std::string>&) {});
+}
+
+void Recursion::start_call(std::vector<size_t> recursors, std::string query, DnsTransport transport,
+                           RecursorCall::Done done) {
+  const auto slot = calls_.emplace(calls_.end());
+  auto finish = [this, slot, done = std::move(done)](Result<std::string> response) mutable {
+    calls_.erase(slot);
+    done(std::move(response));
+  };
+  *slot = std::make_unique<RecursorCall>(
+      RecursorCall::Parts{parts_.loop, *parts_.dialer, parts_.options, order_}, std::move(recursors),
+      wire::with_dns_id(std::move(query), static_cast<uint16_t>(rng_.next())), transport, std::move(finish));
 }
 
 }  // namespace witan::dns

@@ -6,10 +6,12 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "foundation/base/guard.h"
 #include "foundation/base/refusal_log.h"
 #include "services/dns/recursor_call.h"
+#include "services/dns/recursor_order.h"
 #include "services/dns/server.h"
 
 namespace witan::dns {
@@ -37,11 +39,14 @@ class Recursion final : public Answerer {
   std::string complete(std::string_view message, DnsTransport transport, std::string response,
                        Function<Deferred()> defer);
   bool is_own(const wire::DnsName& name) const;
-  void call(std::string query, DnsTransport transport, RecursorCall::Done done);
+  // Asks all recursors in their present order, and tests a silent recursor with the same query.
+  void call(const std::string& query, DnsTransport transport, RecursorCall::Done done);
+  void start_call(std::vector<size_t> recursors, std::string query, DnsTransport transport, RecursorCall::Done done);
 
   const Parts parts_;
   Rng rng_;
   RefusalLog refusals_;
+  RecursorOrder order_{parts_.options.recursors.size()};
   std::list<std::unique_ptr<RecursorCall>> calls_;
   Guard guard_;
 };

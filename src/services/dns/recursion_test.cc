@@ -28,6 +28,7 @@ std::string response_to(std::string_view query, DnsCode code) {
 // Plays the catalog, which knows no foreign name, and the network. Only the recursor at the port kSound never fails.
 struct World final : Answerer, env::Dialer {
   static constexpr uint16_t kSound = 53;
+  static constexpr uint16_t kSwitched = 54;  // knows every name, or is silent
 
   struct Socket final : env::Operation {
     explicit Socket(World& owner) : world(owner) { world.most_sockets = std::max(world.most_sockets, ++world.sockets); }
@@ -50,6 +51,11 @@ struct World final : Answerer, env::Dialer {
     const auto reply = [&](const Result<std::string>& bytes) {
       socket->replies.emplace_back(loop).start(milliseconds(rng.between(1, 9)), [on_reply, bytes] { on_reply(bytes); });
     };
+    ++asked[address.port];
+    if (address.port == kSwitched) {
+      if (switched_is_up) reply(response_to(query, DnsCode::NoError));
+      return socket;
+    }
     reply(std::string("noise"));
     reply(wire::with_dns_id(response_to(query, DnsCode::NoError), wire::decode_dns_query(query).value().id ^ 1));
     for (int copy = 0; copy < 2; ++copy) {
@@ -88,6 +94,8 @@ struct World final : Answerer, env::Dialer {
 
   env::testing::TestLoop loop;
   Rng rng;
+  bool switched_is_up = false;
+  std::map<uint16_t, size_t> asked;  // by port
   size_t sockets = 0;
   size_t most_sockets = 0;
 };
@@ -97,6 +105,38 @@ using Counts = std::map<DnsCode, size_t>;
 TEST(Recursion, EachQueryGetsOneAnswerOfTheSoundRecursor) {
   for (uint64_t seed = 0; seed < 20; ++seed) {
     EXPECT_EQ(World(seed).ask(100, World::kSound, DnsTransport::Udp), (Counts{{DnsCode::NxDomain, 100}})) << seed;
+  }
+}
+
+TEST(Recursion, SilentRecursorIsPassedOverUntilItAnswersAgain) {
+  for (const Duration pause : {milliseconds(1), milliseconds(3000)}) {
+    World world(1);
+    discovery::DnsOptions options;
+    options.recursors = {{"192.0.2.1", World::kSwitched}, {"192.0.2.1", World::kSound}};
+    Recursion recursion({world.loop, world, &world, options}, Rng(1), {});
+    const std::string query = encode_dns_query(wire::DnsName::parse("a.example").value(), wire::DnsType::A);
+    Counts codes;
+    const auto count = [&codes](std::string_view response) { ++codes[wire::dns_code_of(response)]; };
+    const auto ask = [&](int queries, Duration each) {
+      for (int i = 0; i < queries; ++i) {
+        const std::string at_once =
+            recursion.answer(query, DnsTransport::Udp, [&]() -> Answerer::Deferred { return count; });
+        if (!at_once.empty()) count(at_once);
+        world.loop.run_for(each);
+      }
+    };
+    ask(500, pause);
+    world.loop.run_for(seconds(3));
+    ask(1, milliseconds(10));
+    EXPECT_EQ(codes, (Counts{{DnsCode::NxDomain, 501}}));
+
+    world.switched_is_up = true;
+    ask(2, seconds(1));
+    codes.clear();
+    world.asked.clear();
+    ask(10, milliseconds(10));
+    EXPECT_EQ(codes, (Counts{{DnsCode::NoError, 10}}));
+    EXPECT_FALSE(world.asked.contains(World::kSound));
   }
 }
 

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -13,14 +14,17 @@
 
 namespace witan::dns {
 
-RecursorCall::RecursorCall(const Parts& parts, std::string query, DnsTransport transport, Done done)
-    : parts_(parts), query_(std::move(query)), question_(wire::decode_dns_query(query_).value_or(wire::DnsQuery())),
-      transport_(transport), done_(std::move(done)) {
+RecursorCall::RecursorCall(const Parts& parts, std::vector<size_t> recursors, std::string query, DnsTransport transport,
+                           Done done)
+    : parts_(parts), recursors_(std::move(recursors)), query_(std::move(query)),
+      question_(wire::decode_dns_query(query_).value_or(wire::DnsQuery())), transport_(transport),
+      done_(std::move(done)) {
   ask();
 }
 
 void RecursorCall::ask() {
-  const env::Address& address = parts_.options.recursors.at(recursor_);
+  const env::Address& address = parts_.options.recursors.at(recursors_.at(attempt_));
+  parts_.order.on_asked(recursors_[attempt_], parts_.loop.now());
   is_waiting_ = true;
   connection_.reset();
   input_.clear();
@@ -56,10 +60,14 @@ void RecursorCall::on_response(Result<std::string> response) {
 void RecursorCall::end_attempt(Result<std::string> response) {
   if (!is_waiting_) return;
   is_waiting_ = false;
-  if (!response) response.error().message.insert(0, parts_.options.recursors[recursor_].text() + ": ");
-  ++recursor_;
+  const size_t recursor = recursors_[attempt_];
+  // Only on_response() fails with Refused.
+  const bool has_responded = response || response.error().code == Code::Refused;
+  has_responded ? parts_.order.on_response(recursor) : parts_.order.on_failure(recursor);
+  if (!response) response.error().message.insert(0, parts_.options.recursors[recursor].text() + ": ");
+  ++attempt_;
   timer_.start({}, [this, response = std::move(response)]() mutable {
-    if (!response && recursor_ < parts_.options.recursors.size()) return ask();
+    if (!response && attempt_ < recursors_.size()) return ask();
     std::exchange(done_, nullptr)(std::move(response));
   });
 }

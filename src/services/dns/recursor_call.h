@@ -4,11 +4,13 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "foundation/env/dialer.h"
 #include "foundation/env/loop.h"
 #include "foundation/env/timer.h"
 #include "foundation/wire/dns.h"
+#include "services/dns/recursor_order.h"
 #include "services/dns/resolver.h"
 
 namespace witan::dns {
@@ -21,12 +23,13 @@ class RecursorCall final : private env::ConnectionHandler {
     env::Loop& loop;
     env::Dialer& dialer;
     const discovery::DnsOptions& options;
+    RecursorOrder& order;  // gets the outcome of each attempt
   };
   // Runs in a later turn, and may destroy the call. The error is the failure of the last recursor.
   using Done = Function<void(Result<std::string>)>;
 
-  // Requires a valid query and at least one recursor.
-  RecursorCall(const Parts& parts, std::string query, DnsTransport transport, Done done);
+  // Requires a valid query and at least one recursor. `recursors` are positions in the options.
+  RecursorCall(const Parts& parts, std::vector<size_t> recursors, std::string query, DnsTransport transport, Done done);
 
  private:
   void ask();
@@ -38,11 +41,12 @@ class RecursorCall final : private env::ConnectionHandler {
   void end_attempt(Result<std::string> response);
 
   const Parts parts_;
+  const std::vector<size_t> recursors_;
   const std::string query_;
   const wire::DnsQuery question_;
   const DnsTransport transport_;
   Done done_;
-  size_t recursor_ = 0;      // the position in the options
+  size_t attempt_ = 0;       // the position in recursors_
   bool is_waiting_ = false;  // for that recursor
   std::unique_ptr<env::Operation> operation_;
   std::unique_ptr<env::Connection> connection_;
