@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "client/connection/resumption.h"
 #include "client/connection/slices.h"
 
 namespace witan::client {
@@ -151,8 +152,7 @@ void FollowedService::on_read(const std::vector<RequestOp>& ranges, TxnResponse 
 void FollowedService::on_error(const std::vector<RequestOp>& ranges, const Error& error) {
   const bool compacted = error.code == Code::OutOfRange;
   const bool may_be_too_large = error.code == Code::Exhausted && page_size_.keys() > 1;
-  const bool is_unanswered = error.code == Code::Unavailable || error.code == Code::Unknown;
-  if (!compacted && !may_be_too_large && !is_unanswered) refuse(error);
+  if (!compacted && !may_be_too_large && setback_of(error) != Setback::Outage) refuse(error);
   for (const RequestOp& range : ranges) unread_.push_back(std::get<RangeRequest>(range.request));
   page_size_.on_error(error);
   pause_.start(api_.pause(backoff_), [this, compacted] {

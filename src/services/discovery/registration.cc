@@ -53,9 +53,9 @@ std::vector<std::string> written_services(const Draft& draft, std::string_view n
   return keys;
 }
 
-// No quota may hide the failure of a check.
+// No quota may hide that a check has become worse.
 Urgency urgency_of_status(registry::Status before, registry::Status after) {
-  return after == registry::Status::Critical && before != after ? Urgency::Release : Urgency::Health;
+  return after > before ? Urgency::Release : Urgency::Health;
 }
 
 // A heartbeat exists while a TTL check is not critical. Its lease is the timer of the check.
@@ -250,7 +250,11 @@ bool is_worth_writing(const View& view, const registry::Check& check, registry::
                       WallTime now) {
   if (status != check.status) return true;
   if (stored_output(check, output) == check.output) return false;
-  if (is_silent(check)) return true;  // guards keep an instance until its output shows a real failure
+  if (is_silent(check)) {
+    registry::Check next = check;
+    next.output = output;
+    if (!is_silent(next)) return true;  // guards keep an instance until its output shows a real failure
+  }
   const store::VersionRef version = view.find(check.source.key);
   return check.output.empty() || std::abs(now.ms - version->modified.ms()) >= kOutputInterval / milliseconds(1);
 }

@@ -11,7 +11,8 @@
 
 namespace witan::registry {
 
-// Whether a check is critical only for lack of news: its agent or its TTL has expired, or its probe has not run yet.
+// Whether a check is critical only for lack of news: its agent or its TTL has expired, its probe has not run yet, or a
+// member's probe does not reach the machine.
 bool is_silent(const Check& check);
 // Whether the instance is critical, and only because of such checks.
 bool is_silent(const Instance& instance);
