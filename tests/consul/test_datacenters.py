@@ -121,6 +121,66 @@ def test_query_fails_over_by_list_and_by_round_trip(federate, scene, tmp_path):
     assert (executed(one, "listed"), addresses(agent, "nearest.query.consul")) == (("dc1", 0, 1), ["10.0.0.1"])
 
 
+def test_query_that_misses_a_datacenter_keeps_only_the_last_instances_of_that_datacenter(federate, scene, tmp_path):
+    one, two = federate(dc1=(), dc2=())
+    add_query(one, "web", NearestN=1)
+    agent = consul_agents.WitanAgent("a1", tmp_path, one.endpoint)
+    scene.callback(agent.dispose)
+
+    def found():
+        nodes = agent.get("/v1/query/web/execute?cached").json["Nodes"]
+        assert addresses(agent, "web.query.consul") == [node["Service"]["Address"] for node in nodes]
+        return dig(agent, "web.query.consul", "A")["status"], [node["Node"]["Datacenter"] for node in nodes]
+
+    def finds(*expected):
+        eventually(lambda: found() == expected, ignoring=AssertionError)
+
+    agent.start().wait_ready()
+    finds("NXDOMAIN", [])
+    register(two, "web", "10.0.0.2")
+    finds("NOERROR", ["dc2"])
+    two.kill()
+    assert dig(one, "web.query.consul", "A")["status"] == "SERVFAIL"
+    assert agent.get("/v1/query/web/execute").headers["X-Witan-Unreachable"] == "dc2"
+    assert found() == ("NOERROR", ["dc2"])
+    register(one, "web", "10.0.0.1")
+    finds("NOERROR", ["dc1"])
+    one.put("/v1/agent/service/deregister/web")
+    finds("SERVFAIL", [])
+
+    register(one, "web", "10.0.0.1")
+    finds("NOERROR", ["dc1"])
+    one.kill()
+    assert found() == ("NOERROR", ["dc1"])
+
+
+@pytest.mark.long
+def test_proxy_keeps_the_instances_of_a_query_whose_datacenter_has_no_server(federate, scene):
+    one, two = federate(dc1=(), dc2=("--primary-datacenter=dc1",))
+    add_query(one, "web", NearestN=1)
+    scene.service([two], "web")
+    proxy, port = scene.upstream([one], "api", "query:web")
+    eventually(lambda: answer_at(port) == "web")
+    two.kill()
+    proxy.says("no path to the datacenter dc2")
+    assert answer_at(port) == "web"
+
+
+@pytest.mark.long
+def test_agent_reaches_another_datacenter_without_a_local_quorum(federate, scene, tmp_path):
+    (two,) = federate(dc2=())
+    own = consul_server.cluster(2, tmp_path / "dc1")
+    own.options.extra = (f"--federate=dc2={two.endpoint}",)
+    scene.enter_context(own)
+    agent = consul_agents.WitanAgent("a1", tmp_path, own[0].endpoint)
+    scene.callback(agent.dispose)
+    agent.start().wait_ready()
+    own[1].kill()
+    eventually(lambda: "witan_agent_has_leader 0" in agent.get("/v1/agent/metrics?format=prometheus").text, 60)
+    agent.put("/v1/kv/a?dc=dc2", "1")
+    assert agent.get("/v1/kv/a?dc=dc2&raw").text == two.get("/v1/kv/a?raw").text == "1"
+
+
 class SlowWay(socketserver.ThreadingTCPServer):
     """Passes connections to a port, and delays each piece of both directions."""
 

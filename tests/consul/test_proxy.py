@@ -258,6 +258,13 @@ def test_registration_of_a_proxy_outlasts_its_predecessor_and_a_deletion(scene, 
     assert (successor.process.returncode, instances()) == (0, [])
 
 
+def test_sidecar_that_keeps_trying_waits_for_its_registration_but_not_for_a_mistake(scene, servers):
+    sidecar = scene.proxy(servers, "-sidecar-for", "db", "-keep-trying").says("No sidecar proxy registered")
+    scene.register(servers[0], "db", 1)
+    sidecar.says("taking the connections")
+    assert "in use" in consul(servers[0], "connect proxy", "-sidecar-for", "db", "-keep-trying", code=1)
+
+
 def test_mistakes_end_the_proxy_with_their_reason(scene, servers):
     taken = scene.enter_context(mesh.Echo("other")).port
     for flags, reason in [

@@ -9,10 +9,12 @@
 #include <fmt/format.h>
 
 #include "api/agent/guarded_answers.h"
+#include "api/consul/federation/forwarding.h"
 #include "api/consul/queries.h"
 #include "foundation/base/check.h"
 #include "foundation/base/crc32c.h"
 #include "foundation/env/timer.h"
+#include "foundation/wire/consul_failover.h"
 #include "foundation/wire/consul_refusal.h"
 #include "foundation/wire/json.h"
 
@@ -57,6 +59,23 @@ int64_t index_of(const wire::Http1Answer& answer) {
   return static_cast<int64_t>(api::consul::parse_number(answer.header("x-consul-index"), "").value_or(0));
 }
 
+// The answer of a prepared query without its index and its random order, which differ at each execution.
+wire::Texts query_contents(std::string_view body) {
+  const wire::JsonDocument document(body);
+  const wire::Json in = document.root();
+  wire::Texts contents;
+  for (const wire::Json& instance : in["Nodes"].items()) contents.push_back(instance.encoded());
+  std::ranges::sort(contents);
+  contents.insert(contents.end(), {in["Service"].text(), in["Datacenter"].text(), in["DNS"]["TTL"].text()});
+  return contents;
+}
+
+// Whether a prepared query has not reached the datacenter of its last answer.
+bool has_missed_source(const wire::Http1Answer& answer, const LastAnswer& last) {
+  return !answer.header(wire::kUnreachableHeader).empty() &&
+         wire::has_missed_datacenter(answer, wire::JsonDocument(last.body.view()).root()["Datacenter"].text());
+}
+
 std::string guarded_header(size_t kept) { return kept == 0 ? "" : fmt::format("X-Witan-Guarded: {}\r\n", kept); }
 
 }  // namespace
@@ -71,8 +90,10 @@ struct Forwarder::Exchange {
   std::string token;
   Blob bytes;  // of any other request
   bool reads = false;
+  bool executes_query = false;
+  bool is_for_other_datacenter = false;
   node::Requester requester;  // only for a write
-  QueryOptions options;       // the defaults, unless the route is a blocking query
+  QueryOptions options;       // the defaults, unless the request can have a last answer
   Instant wait_until;
   std::string answer_key;  // empty: the request has no last known answer
   bool keeps_answer = false;
@@ -86,9 +107,9 @@ struct Forwarder::Exchange {
   env::Timer timer;  // gives the last known answer, or withdraws a write
 };
 
-Forwarder::Forwarder(env::Loop& loop, const Parts& parts, env::MemoryBudget memory)
+Forwarder::Forwarder(env::Loop& loop, const Parts& parts, const discovery::Options& options)
     : loop_(loop), link_(parts.link), answers_(parts.answers), access_(parts.access), guarded_(parts.guarded),
-      memory_(std::move(memory)) {}
+      options_(options) {}
 
 Forwarder::~Forwarder() = default;
 
@@ -104,10 +125,15 @@ void Forwarder::forward(api::HttpServer& server, api::HttpKey key, const wire::H
   const wire::Target& target = routed.request.target;
   exchange.judges_token = !target.has("dc") && !target.has("datacenter") && !routed.route->dc_in_body &&
                           !target.path.starts_with("/v1/query");
+  exchange.executes_query =
+      exchange.reads && routed.route->path == "/v1/query/" && routed.request.argument.ends_with("/execute");
+  exchange.is_for_other_datacenter = !api::consul::named_datacenter(routed, options_).empty();
   // The member reports invalid options.
-  if (const auto options = api::consul::parse_query_options(target); options && routed.route->scope) {
+  const auto options = api::consul::parse_query_options(target);
+  if (options && (routed.route->scope != nullptr || exchange.executes_query)) {
     const std::string_view path = routed.route->path;
     exchange.options = *options;
+    if (exchange.executes_query) exchange.options.index = store::Revision(0);  // an execution never blocks
     exchange.answer_key = answer_key(routed.request, exchange.token);
     exchange.keeps_answer = options->stale() || path.starts_with("/v1/health/") || path.starts_with("/v1/catalog/") ||
                             answers_.find(exchange.answer_key) != nullptr;
@@ -185,7 +211,7 @@ void Forwarder::send(Exchange& exchange) {
   const bool from_view =
       (route.read != nullptr && route.scope == nullptr) || route.show != nullptr || route.wait != nullptr;
   Link::Request request{.repeatable = exchange.reads || route.repeatable,
-                        .needs_leader = !exchange.options.stale() && !from_view,
+                        .needs_leader = !exchange.options.stale() && !from_view && !exchange.is_for_other_datacenter,
                         .wait = std::max(exchange.wait_until - loop_.now(), Duration::zero()),
                         .requester = exchange.requester};
   if (route.path == "/v1/snapshot") request.wait = kLongestSnapshot;
@@ -229,10 +255,11 @@ void Forwarder::on_answer(Exchange& exchange, Result<wire::Http1Answer> answer) 
     return finish(exchange, answer.error().code == Code::Exhausted ? 429 : 500,
                   fmt::format("Content-Type: {}\r\n", api::consul::kPlainText), Blob(answer.error().message));
   }
+  const LastAnswer* const known = usable_answer(exchange);
   // The member cannot reach another datacenter, or its leader.
-  const bool is_outage = answer->status == 500 || wire::is_unconfirmed_refusal(*answer);
-  const LastAnswer* const known = is_outage ? usable_answer(exchange) : nullptr;
-  if (known != nullptr && known->index > exchange.options.index.value) return give_last_answer(exchange, *known);
+  const bool prefers_known = known != nullptr && (answer->status == 500 || wire::is_unconfirmed_refusal(*answer) ||
+                                                  has_missed_source(*answer, *known));
+  if (prefers_known && known->index > exchange.options.index.value) return give_last_answer(exchange, *known);
   // A member that stops ends all waits.
   const int64_t index = index_of(*answer);
   const bool ends_early = index == exchange.options.index.value && exchange.wait_until > loop_.now();
@@ -263,12 +290,17 @@ void Forwarder::on_refusal(const Exchange& exchange, std::string_view reason) {
 // An answer that cannot be kept still outdates the last one.
 void Forwarder::keep(const Exchange& exchange, const wire::Http1Answer& answer, const Blob& body) {
   if (exchange.answer_key.empty()) return;
-  if (!exchange.keeps_answer && answers_.find(exchange.answer_key) == nullptr) return;
+  const LastAnswer* const known = answers_.find(exchange.answer_key);
+  if (!exchange.keeps_answer && known == nullptr) return;
   if (!exchange.rights || !access_.may_reuse(exchange.token, *exchange.rights))
     return answers_.drop(exchange.answer_key);
+  if (known != nullptr && has_missed_source(answer, *known)) return;
+  // A proxy executes its queries each second, and each new body would cost a write of the file.
+  const bool is_same =
+      exchange.executes_query && known != nullptr && query_contents(known->body) == query_contents(body);
   answers_.put(exchange.answer_key,
-               {answer.status, index_of(answer), std::string(answer.header("content-type")), body, loop_.wall(),
-                *exchange.rights},
+               {answer.status, index_of(answer), std::string(answer.header("content-type")),
+                is_same ? known->body : body, loop_.wall(), *exchange.rights},
                body.size() <= 2 ? LastAnswers::Worth::Empty : LastAnswers::Worth::Full);
 }
 
@@ -291,7 +323,7 @@ void Forwarder::give_last_answer(Exchange& exchange, const LastAnswer& answer) {
 
 // The answer counts as memory until the client has read it.
 void Forwarder::finish(Exchange& exchange, unsigned status, std::string headers, Blob body) {
-  const auto encoded = std::make_shared<api::consul::Encoded>(memory_);
+  const auto encoded = std::make_shared<api::consul::Encoded>(options_.memory);
   encoded->status = status;
   encoded->memory.resize(body.size());
   encoded->pieces.push_back(std::move(body));

@@ -1,7 +1,8 @@
 // Forwarder: passes the requests of Consul's API that need the cluster to a member, and its answers back.
 //
-// A stale or cached read gets its last known answer if no member answers. The last answers of KV entries, sessions and
-// events are kept only for such reads, because they reach the disk; those of the catalog are kept for all reads.
+// A stale or cached read gets its last known answer if no member answers. The last answers of KV entries, sessions,
+// events and prepared queries are kept only for such reads, because they reach the disk; those of the catalog are kept
+// for all reads.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +26,7 @@ class Forwarder {
     Access& access;
     GuardedLists& guarded;
   };
-  Forwarder(env::Loop& loop, const Parts& parts, env::MemoryBudget memory);
+  Forwarder(env::Loop& loop, const Parts& parts, const discovery::Options& options);
   ~Forwarder();
 
   // See api::consul::Upstream.
@@ -68,7 +69,7 @@ class Forwarder {
   LastAnswers& answers_;
   Access& access_;
   GuardedLists& guarded_;
-  const env::MemoryBudget memory_;
+  const discovery::Options& options_;
   std::map<uint32_t, std::unique_ptr<Exchange>> exchanges_;  // by connection
   uint64_t last_answers_given_ = 0;
 };

@@ -8,6 +8,7 @@
 #include "api/agent/guarded_answers.h"
 #include "api/consul/link/protocol.h"
 #include "foundation/base/check.h"
+#include "foundation/wire/consul_failover.h"
 #include "foundation/wire/consul_refusal.h"
 #include "foundation/wire/url.h"
 
@@ -105,6 +106,15 @@ void Lookups::on_fetched(const std::string& name, Result<wire::Http1Answer> answ
     answers_.drop(name);
     drop_part(name);
     access_.recheck(fetch.token);
+  }
+  // The known instances of an unreachable datacenter stay in use. Without such instances, the query gets SERVFAIL.
+  if (answer && !answer->header(wire::kUnreachableHeader).empty()) {
+    const Part* const known = find_part(name);
+    if (known != nullptr && !wire::has_missed_datacenter(*answer, known->datacenter)) {
+      answers_.drop(name);
+      drop_part(name);
+    }
+    return resume(name, std::move(fetch.queries));
   }
   if (const std::string service = guarded_service(name); !service.empty() && answer && answer->status == 200) {
     std::optional<GuardedAnswer> guarded = guard_dns_part(guarded_, {name, service, answer->body});

@@ -18,7 +18,7 @@ constexpr Duration kLeavePatience = seconds(3);
 constexpr const char* kAgentTokenRemedy =
     "; the node fails unless the agent's token has node:write on it. Set such a token with `witan consul acl "
     "set-agent-token -token CALLER agent TOKEN`, where CALLER has agent:write and node:write on this node. "
-    "With a context, get the current file of `witan grant --agent` and restart the agent instead";
+    "With a context, copy the current file of `witan grant --agent` over the old file instead";
 
 }  // namespace
 

@@ -29,6 +29,8 @@ constexpr ConsulErrorText kConsulErrorTexts[] = {
     {ConsulErrorKind::AclsDisabled, "ACL support disabled"},
     {ConsulErrorKind::AclNotFound, "ACL not found"},
     {ConsulErrorKind::MeshDisabled, "Connect must be enabled"},
+    {ConsulErrorKind::QuotaExceeded, "the memory quota is exceeded"},
+    {ConsulErrorKind::QuotaExceeded, "the quota of a prefix is exceeded"},
     {ConsulErrorKind::UnknownEntryKind, "config entry kind", ConsulErrorText::Place::Anywhere},
 };
 

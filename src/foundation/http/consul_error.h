@@ -19,6 +19,7 @@ enum class ConsulErrorKind : uint8_t {
   MeshDisabled,
   UnknownEntryKind,  // of a config entry
   KeyNotFound,       // in a transaction
+  QuotaExceeded,     // of the cluster or a prefix; only Witan has these texts
 };
 
 // Converts an answer with another status than 200. The code is NotFound for 404, and otherwise Refused.

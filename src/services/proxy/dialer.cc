@@ -5,12 +5,17 @@
 namespace witan::proxy {
 
 void Dialer::connect(const env::Address& address, Trunk::Connected done) {
+  // The mesh gets a new trust domain after the restore of a backup that is older than the first root.
+  if (trust_domain_ != context_.identity.trust_domain) {
+    trust_domain_ = context_.identity.trust_domain;
+    last_foreign_trunk_ = last_trunk_;
+  }
   Peer& peer = peers_[address.text()];
   if (context_.loop.now() < peer.lacks_trunks_until) {
     return context_.secure.connect(context_.loop, address, timeout_, guard_.wrap(std::move(done)));
   }
   for (auto& [id, trunk] : peer.trunks) {
-    if (!trunk.has_room()) continue;
+    if (!trunk.has_room() || id <= last_foreign_trunk_) continue;
     // An idle trunk may be broken without a sign, and the proxy at its address may have started again.
     const bool is_reused = peer.fresh_trunk != id;
     return trunk.open(timeout_, [this, address, is_reused, done = std::move(done)](auto made) mutable {

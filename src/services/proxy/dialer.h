@@ -38,6 +38,8 @@ class Dialer {
   Duration timeout_;
   std::map<std::string, Peer> peers_;  // by address
   uint64_t last_trunk_ = 0;
+  std::string trust_domain_;         // at the last connect()
+  uint64_t last_foreign_trunk_ = 0;  // this trunk and all earlier ones belong to another trust domain
   Guard guard_;
 };
 

@@ -8,6 +8,7 @@
 #include "foundation/base/printable.h"
 #include "foundation/env/shared_name.h"
 #include "foundation/env/tls_rejection.h"
+#include "foundation/http/consul_error.h"
 #include "foundation/wire/consul_refusal.h"
 #include "foundation/wire/url.h"
 
@@ -25,7 +26,8 @@ constexpr size_t kMaxAnswer = size_t{64} << 20;
 Error error_of_status(const wire::Http1Answer& answer) {
   const bool lasts =
       answer.status >= 400 && answer.status < 500 && answer.status != 429 && !wire::is_unconfirmed_refusal(answer);
-  return {lasts ? Code::Invalid : Code::Unavailable,
+  const Code lasting = answer.status == 403 || answer.status == 404 ? Code::Refused : Code::Invalid;
+  return {lasts ? lasting : Code::Unavailable,
           fmt::format("status {} ({})", answer.status, answer.body.substr(0, 500))};
 }
 
@@ -42,6 +44,7 @@ void Follower::ask() {
   std::string target = target_ + (is_refused_ ? "consistent" : "stale");
   if (!position_.empty()) target += fmt::format("&{}&wait={}s", position_, kWait / seconds(1));
   wire::Http1Call call{.method = "GET", .url = {.authority = server.text(), .target = std::move(target)}};
+  sent_token_ = context_.token;
   if (!context_.token.empty()) call.set_default("X-Consul-Token", context_.token);
   const Result<std::string> request = wire::encode_http1_call(std::move(call));
   if (!request) return finish(request.error());
@@ -58,6 +61,11 @@ void Follower::on_answer(const Result<wire::Http1Answer>& answer) {
     machine_ = env::at_same_machine(context_.servers[server_], exchange_->take_connection()->peer());
   exchange_.reset();
   if (!answer) return finish(fail(Code::Unavailable, answer.error().message));
+  if (context_.token_after && answer->status == 403 &&
+      http::consul_error_kind(http::consul_error(answer->status, answer->body)) == http::ConsulErrorKind::AclNotFound) {
+    context_.token = context_.token_after(sent_token_);
+    if (context_.token != sent_token_) return timer_.start({}, [this] { ask(); });
+  }
   if (wire::is_final_refusal(*answer) && !planted(Bug::ProxyTakesRefusalForOutage)) return refuse(*answer);
   finish(take(*answer));
 }

@@ -19,7 +19,8 @@ class Follower {
   struct Handlers {
     // Gets each answer with status 200, and with `accepts_missing` also 404. The error counts as a failure.
     Function<Result<>(const wire::Http1Answer&)> on_answer;
-    // The failure was logged. The code Invalid means that the server or `on_answer` has refused for a lasting reason.
+    // The failure was logged. The code Refused means a missing right or registration, and Invalid another lasting
+    // reason.
     Function<void(const Error&)> on_failure;
     // Follows `on_failure` after a final refusal, at which the owner drops the data. Null: the data stays in use.
     Task on_refusal;
@@ -49,6 +50,7 @@ class Follower {
   size_t server_ = 0;                    // index in Context::servers
   std::optional<env::Address> machine_;  // that server with the machine that has answered, for a name of several
   std::string position_;                 // the parameter that makes the request block; empty: none
+  std::string sent_token_;               // of the last query
   bool is_refused_;                      // from a final refusal to the next answer
   size_t failures_ = 0;                  // in a row
   std::string problem_;                  // the last one that was logged

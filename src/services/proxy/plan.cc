@@ -96,7 +96,7 @@ Result<std::string> find_sidecar(std::string_view json, std::string_view instanc
     return fail(Code::Invalid,
                 fmt::format("More than one sidecar proxy registered for {}; choose one with -proxy-id", instance));
   }
-  return fail(Code::Invalid, fmt::format("No sidecar proxy registered for {}; register the service with `connect {{ "
+  return fail(Code::Refused, fmt::format("No sidecar proxy registered for {}; register the service with `connect {{ "
                                          "sidecar_service {{}} }}`, and use a token that may read it",
                                          instance));
 }

@@ -20,8 +20,9 @@ Proxy::Proxy(Environment environment, Options options, Handlers handlers)
     : context_{environment.loop,           environment.api,          environment.plain,
                environment.secure,         environment.shared,       std::move(environment.log),
                std::move(options.servers), std::move(options.token), Rng(options.seed)},
-      use_(std::move(environment.use)), handlers_(std::move(handlers)), timer_(environment.loop),
-      start_timer_(environment.loop) {
+      use_(std::move(environment.use)), handlers_(std::move(handlers)), keeps_trying_(options.keeps_trying),
+      timer_(environment.loop), start_timer_(environment.loop) {
+  context_.token_after = std::move(options.token_after);
   roots_.emplace(context_, "/v1/agent/connect/ca/roots?", "the roots",
                  Follower::Handlers{[this](const auto& answer) { return take_roots(answer); }, failure_handler(true)});
   if (options.plan) {
@@ -44,7 +45,8 @@ Proxy::Proxy(Environment environment, Options options, Handlers handlers)
 
 Function<void(const Error&)> Proxy::failure_handler(bool is_logged) {
   return [this, is_logged](const Error& error) {
-    if (error.code != Code::Invalid) return;
+    const bool lasts = error.code == Code::Invalid || (error.code == Code::Refused && !keeps_trying_);
+    if (!lasts) return;
     if (phase_ != Phase::Started) {
       start_timer_.cancel();
       return handlers_.on_fatal(error);

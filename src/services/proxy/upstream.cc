@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "foundation/wire/consul_failover.h"
 #include "foundation/wire/url.h"
 
 namespace witan::proxy {
@@ -48,6 +49,8 @@ void Upstream::set_plan(const UpstreamPlan& plan) {
 }
 
 Result<> Upstream::take_targets(const wire::Http1Answer& answer) {
+  if (!targets_.empty() && wire::has_missed_datacenter(answer, targets_.front().datacenter))
+    return fail(Code::Unavailable, "no path to the datacenter " + targets_.front().datacenter);
   targets_ = TRY(read_targets(answer.body, plan_, context_.identity.datacenter));
   problem_.clear();
   std::erase_if(failed_until_, [now = context_.loop.now()](const auto& one) { return one.second <= now; });

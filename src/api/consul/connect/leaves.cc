@@ -139,7 +139,10 @@ void Leaves::tick() {
   std::erase_if(entries_, [this](const auto& one) {
     return one.second.waiters.empty() && !one.second.signing && !is_valid(one.second);
   });
-  for (const auto& [service, entry] : entries_) {
+  const std::string issuer = source_.issuer();
+  for (auto& [service, entry] : entries_) {
+    // A restore can bring the earlier issuer back, and the leaf is then due.
+    if (entry.leaf && entry.leaf->issuer == issuer) entry.known_issuer = issuer;
     for (const auto& [id, waiter] : entry.waiters) waiter->review();
   }
   size_t left = 40;

@@ -2,9 +2,12 @@
 
 #include <utility>
 
+#include <absl/strings/ascii.h>
+
 #include "api/consul/acl/gate.h"
 #include "api/consul/federation/federation.h"
 #include "api/consul/link/extract.h"
+#include "foundation/wire/consul_failover.h"
 
 namespace witan::api::consul {
 namespace {
@@ -79,7 +82,10 @@ MemberAnswerer::Fetch* MemberAnswerer::fetch_of(const std::string& name) {
 void MemberAnswerer::on_fetched(const std::string& name, Result<Reply> reply) {
   Fetch& fetch = fetches_.at(name);
   fetch.finished = true;
-  if (const Result<std::string> body = body_of(std::move(reply))) fetch.part = dns::Part::parse(*body);
+  // Resolvers cache NXDOMAIN, so a query that has missed a datacenter gets SERVFAIL.
+  const bool is_complete = reply && !absl::AsciiStrToLower(reply->headers).contains(wire::kUnreachableHeader);
+  const Result<std::string> body = body_of(std::move(reply));
+  if (body && is_complete) fetch.part = dns::Part::parse(*body);
   fetch.expiry.start(kPartLifetime, [this, name] { fetches_.erase(name); });
   for (Query& query : std::exchange(fetch.queries, {})) {
     Fetch* missing = nullptr;

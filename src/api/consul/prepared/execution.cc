@@ -6,6 +6,8 @@
 #include <utility>
 
 #include <absl/strings/match.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "api/consul/acl/gate.h"
 #include "api/consul/codec.h"
@@ -14,6 +16,7 @@
 #include "api/consul/link/protocol.h"
 #include "api/consul/prepared/definition.h"
 #include "api/consul/prepared/query_meta.h"
+#include "foundation/wire/consul_failover.h"
 #include "services/dns/part.h"
 
 namespace witan::api::consul {
@@ -118,9 +121,16 @@ class Execution final : public Wait {
     return {};
   }
 
-  // A datacenter that fails counts like one without instances.
+  // As in Consul, a datacenter that fails counts like one without instances. Only a header tells the difference.
+  void succeed_without_instances() {
+    Reply none = json_reply("[]");
+    if (!unreachable_.empty())
+      none.headers = fmt::format("{}: {}\r\n", wire::kUnreachableHeader, fmt::join(unreachable_, ","));
+    succeed(context_.live.view().options().datacenter, std::move(none));
+  }
+
   void ask_next() {
-    if (candidates_.empty()) return succeed(context_.live.view().options().datacenter, json_reply("[]"));
+    if (candidates_.empty()) return succeed_without_instances();
     ++failovers_;
     wire::JsonWriter body;
     write_selection(body.open('{').field("ForDNS", order_.for_dns).field("Limit", order_.limit), order_.selection);
@@ -130,6 +140,7 @@ class Execution final : public Wait {
                         .headers = caller_headers(request_, context_),
                         .body = body.field("Seed", order_.seed).close('}').take()};
     remote_ = send_to_datacenter(context_, std::move(forwarded), [this](Result<Reply> reply) {
+      if (!reply || reply->status >= 500 || reply->status == 429) unreachable_.push_back(candidates_.front());
       Result<std::string> list = body_of(std::move(reply));
       if (list && list->starts_with('[') && list->size() > std::string_view("[]\n").size()) {
         return succeed(candidates_.front(), json_reply(std::move(*list)));
@@ -156,7 +167,7 @@ class Execution final : public Wait {
     write_query_meta(out, request_, context_.live, context_.live.view().revision().value);
     list.head.insert(0, out.field("Datacenter", datacenter).field("Failovers", failovers_).key("Nodes").take());
     list.tail += '}';
-    list.headers = index_headers(context_.live, context_.live.view().revision().value);
+    list.headers += index_headers(context_.live, context_.live.view().revision().value);
     finish(std::move(list));
   }
 
@@ -168,6 +179,7 @@ class Execution final : public Wait {
   Respond respond_;
   PreparedQuery query_;
   std::deque<std::string> candidates_;  // the first one is being asked
+  wire::Texts unreachable_;
   size_t failovers_ = 0;
   WaitPtr remote_;
   Guard guard_;

@@ -1,7 +1,8 @@
 // ProxyRegistration: keeps the instance of `witan proxy -register` in the catalog while the proxy runs.
 //
 // Proxies of one node may share an id, as when a successor starts on another port. The last proxy to start replaces the
-// instance. A proxy registers again only if the instance is missing, and deregisters only an instance with its address.
+// instance. A proxy registers again only if the instance is missing or leads to no proxy, and deregisters only an
+// instance with its address.
 #pragma once
 
 #include <optional>
@@ -9,6 +10,7 @@
 #include <string>
 #include <string_view>
 
+#include "client/connection/resumption.h"
 #include "foundation/base/log.h"
 #include "foundation/os/loop.h"
 #include "program/cli/consul_flags.h"
@@ -22,14 +24,20 @@ class ProxyRegistration {
   // Requires: `plan` has a port to listen on. `id_suffix` may be empty.
   ProxyRegistration(ConsulClient client, proxy::Plan plan, std::string_view id_suffix, Logger log);
 
-  // `on_failure` runs on the other thread if the first registration fails. Later failures are logged.
+  // Must be called before start().
+  void keep_trying() { resumption_.keep_trying(); }
+  // `on_failure` runs on the other thread if the Resumption ends the first registration. Other failures are logged.
   void start(Function<void(Error)> on_failure);
   // Ends the thread, and deregisters the instance. Does nothing without start().
   Result<> finish();
 
  private:
-  Result<> put() const;
-  void repair_later();
+  // Registers the instance if necessary, and schedules the next call.
+  void maintain();
+  bool needs_repair() const;
+  Result<> put();
+  // The host at which the check reaches this proxy.
+  std::string host_for_check() const;
   std::string registered_host() const;
 
   ConsulClient client_;
@@ -37,6 +45,11 @@ class ProxyRegistration {
   const std::string name_;
   const std::string id_;
   const Logger log_;
+  client::Resumption resumption_;
+  Function<void(Error)> on_failure_;
+  client::Life life_ = client::Life::Starting;
+  std::string checked_host_;  // of the last registration
+  std::string problem_;       // the last one that was logged
   std::stop_source stop_;
   std::optional<os::LoopThread> thread_;  // last, because its tasks use the other members
 };
