@@ -62,7 +62,8 @@ struct TaskSchedule {
   TaskSpec task{};                   // without id, after and delay; 64 KiB of data at most
 };
 
-// The effect of a tick while the task of the schedule's last tick is waiting or running.
+// The effect of a tick while the task of the schedule's last tick is waiting or running. With Skip, an attempt that has
+// timed out counts as running until its handler returns, for an hour at most.
 enum class TaskOverlap : uint8_t {
   Allow,  // the tick makes a task
   Skip,   // the tick makes none
@@ -253,13 +254,22 @@ class WITAN_API TaskQueue {
   [[nodiscard]] Watch observe(Callback<TaskCounts> on_change) const;
 
   // Runs tasks until `stop` is requested, over any number of lost leases. Returns when all handlers have returned. A
-  // handler that fails after the worker has asked it to stop spends no attempt. A handler that ignores the loss of its
-  // attempt keeps its thread, and the worker takes one task less meanwhile. Errors: Invalid for wrong options or
+  // task spends no attempt if its handler fails, or the process is killed, after that request. A handler that ignores
+  // the loss of its attempt keeps its thread, and the worker takes one task less meanwhile; see with_spare_threads()
+  // and with_hang_handler(). Errors, as far as keep_trying() does not cover them: Invalid for wrong options or
   // credentials, and if the rule throws or returns a wrong index; Exhausted without threads or quota; Refused without
   // permissions; Unavailable or Exhausted if the last outcomes could not be stored.
   Result<> work(const std::stop_token& stop, const TaskHandler& handler, const WorkOptions& options = {}) const;
   // Returns the same queue, whose work() calls `on_start` as a callback when the cluster has accepted the worker.
   [[nodiscard]] TaskQueue with_start_notice(std::function<void()> on_start) const;
+  // Returns the same queue, whose work() has `count` further threads, 1,024 at most. Each one takes the place of a
+  // handler that ignores the loss of its attempt, so more handlers than the capacity can run at once.
+  [[nodiscard]] TaskQueue with_spare_threads(int count) const;
+  // Returns the same queue, for a process that a supervisor restarts. A handler *hangs* if it still runs 5 s after its
+  // timeout, or after the grace of a stop. The worker then lets its other handlers finish, leaves the queue, and calls
+  // `on_hang` on the thread of work(). `on_hang` should end the process, because work() still waits for all handlers.
+  // The argument is the result of work(), which is Timeout if the worker has left without a stop or another error.
+  [[nodiscard]] TaskQueue with_hang_handler(std::function<void(const Result<>&)> on_hang) const;
 
  private:
   std::shared_ptr<library::TaskQueueState> state_;

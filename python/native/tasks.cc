@@ -26,6 +26,8 @@ void bind_tasks(nb::module_& module) {
       .later("observe", &TaskQueue::observe)
       .later("on_idle", &TaskQueue::on_idle)
       .now("with_start_notice", &TaskQueue::with_start_notice)
+      .now("with_spare_threads", &TaskQueue::with_spare_threads)
+      .now("with_hang_handler", &TaskQueue::with_hang_handler)
       .on_thread("work", &TaskQueue::work);
   Binding<TaskAttempt>(module, "TaskAttempt")
       .as_holding()

@@ -157,6 +157,8 @@ def test_one_signal_gives_async_tasks_back_and_two_end_the_worker(client, jobs):
         eventually(lambda: tasks.get("awaits").attempts == 0)
         assert tasks.get("blocks").state == "running" and worker.interrupt(60) == -signal.SIGINT
     eventually(lambda: tasks.list().workers == [])
+    with tasks.worker()(print):  # a leader without these functions
+        eventually(lambda: tasks.get("blocks").attempts == 0)
 
 
 def test_the_command_explains_a_wrong_target(jobs):

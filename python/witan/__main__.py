@@ -6,14 +6,12 @@ import importlib
 import json
 import logging
 import operator
-import os
-import signal
 import sys
 from typing import Any
 
 import witan
-from witan import _children
 from witan._handlers import log
+from witan._worker_process import WorkerProcess
 
 
 class UsageError(Exception):
@@ -74,33 +72,26 @@ def find_queue(target: str) -> witan.TaskQueue[Any]:
     return queue
 
 
-def stop_at_signals(worker: witan.Runner[Any]) -> None:
-    """The first signal lets the running tasks end. The second one ends the sessions, so that others take over."""
-    process, received = os.getpid(), []
-
-    def on_signal(number: int, _frame: object) -> None:
-        received.append(number)
-        if os.getpid() == process and len(received) == 1:  # the children of a task inherit this handler
-            return worker.stop()
-        _children.end_all_clients()
-        signal.signal(number, signal.SIG_DFL)
-        signal.raise_signal(number)
-        os._exit(128 + number)  # the first process of a container ignores its own signal
-
-    for number in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(number, on_signal)
-
-
 def work(options: argparse.Namespace) -> None:
+    process = WorkerProcess()
     queue = find_queue(options.queue)
     output = logging.StreamHandler()
     output.setFormatter(JsonLines() if options.json else logging.Formatter("%(asctime)s %(levelname)s %(message)s"))
     logging.basicConfig(level=logging.INFO, handlers=[output])
-    worker = queue.function_worker(capacity=options.capacity, tags=options.tag, name=options.name, grace=options.grace)
-    stop_at_signals(worker)
+    worker = queue.function_worker(
+        capacity=options.capacity,
+        tags=options.tag,
+        name=options.name,
+        grace=options.grace,
+        on_hang=process.end_hanging_calls,
+    )
+    process.stop_at_signals(worker.stop)
     log.info("starting a worker of %r for %s", queue.name, ", ".join(queue._functions.names()))
-    if (running := worker.run()) is not None:  # with an AsyncClient
-        asyncio.run(running)
+    try:
+        if (running := worker.run()) is not None:  # with an AsyncClient
+            asyncio.run(running)
+    except witan.TimeoutError as error:  # the hanging function has returned after the worker had left
+        process.end_hanging_calls(error)
     log.info("the worker has stopped")
 
 

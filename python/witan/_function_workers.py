@@ -74,22 +74,26 @@ class Functions:
 
 async def _on_thread(task: Task[Any], call: Callable[[], Any]) -> Any:
     """The pool of the loop may have fewer threads than the worker's capacity, and would delay the exit."""
-    outcome: concurrent.futures.Future[Any] = concurrent.futures.Future()
-    outcome.set_running_or_notify_cancel()
+    ended: concurrent.futures.Future[None] = concurrent.futures.Future()
+    ended.set_running_or_notify_cancel()
+    # An exception in the future would form a cycle with these frames, which would keep the function's local variables.
+    results: list[Any] = []
+    failures: list[BaseException] = []
 
     def run() -> None:
         try:
-            outcome.set_result(call())
-        except StopIteration:  # a future of asyncio refuses this exception, and would never end
-            outcome.set_exception(RuntimeError("the function has raised StopIteration"))
+            results.append(call())
         except BaseException as error:
-            outcome.set_exception(error)
+            failures.append(error)
+        ended.set_result(None)
 
     threading.Thread(target=contextvars.copy_context().run, args=[run], name="witan-task", daemon=True).start()
     task._runs_on_thread = True
-    result = await asyncio.wrap_future(outcome)
+    await asyncio.wrap_future(ended)
     task._runs_on_thread = False
-    return result
+    if failures:
+        raise failures.pop()
+    return results.pop()
 
 
 def _default_name(function: Function) -> str:

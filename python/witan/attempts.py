@@ -1,6 +1,9 @@
 """Task: one attempt of a task, in its handler."""
 
 import asyncio
+import concurrent.futures
+import signal
+import subprocess
 from collections.abc import Callable
 from typing import Any
 
@@ -11,6 +14,11 @@ from witan._handlers import body_of, is_cancellation, log, result_of
 from witan._modes import Mode
 from witan.holdings import Holding
 from witan.keys import Transaction
+
+# A supervisor that signals all processes of a worker reaches the last one within this time.
+_SIGNAL_SPREAD_S = 2
+# The return codes of a program that a supervisor has ended, and of a shell around that program.
+_STOPPED_CODES = {code for number in (signal.SIGTERM, signal.SIGINT) for code in (-number, 128 + number)}
 
 
 class Task(Holding[Mode]):
@@ -45,6 +53,12 @@ class Task(Holding[Mode]):
             return await self._accept(result)
         except errors.Retry as retry:
             self._inner.set_retry_pause(delay_of(retry.delay))
+            raise
+        except (subprocess.CalledProcessError, concurrent.futures.BrokenExecutor) as error:
+            # The failure spends no attempt if the worker stops meanwhile.
+            if not isinstance(error, subprocess.CalledProcessError) or error.returncode in _STOPPED_CODES:
+                stop: Any = self.stop  # result_of() takes both modes
+                await result_of(stop.wait(_SIGNAL_SPREAD_S))
             raise
         except asyncio.CancelledError as error:
             if is_cancellation(error):

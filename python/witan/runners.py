@@ -145,7 +145,7 @@ class Runner(Handle[Mode]):
             log.warning("%s has not started after %d s, and keeps trying", self._name, _QUIET_S)
         # An error before the next line is raised here, and a later one is logged.
         self._is_in_block = True
-        checked(self._error())
+        checked(self._error(), self._subject)
 
     def _error(self) -> errors.Error | None:
         """Does not wait."""
@@ -168,7 +168,7 @@ class Runner(Handle[Mode]):
         news = await self._mode.read(self._outcome, limit_of(timeout), peeks=True)
         if news:
             self._report_end()  # the notice "of_end" has only a weak reference, and may come too late
-            checked(news[0])
+            checked(news[0], self._subject)
         return news is not None
 
     async def _finish(self, has_failed: bool) -> None:

@@ -12,7 +12,7 @@ from witan._codec import Data, Duration, decode, delay_of, encode, expect
 from witan._function_workers import Functions, current_task
 from witan._handle import Handle, checked
 from witan._handlers import Handlers, Returns, check_handler
-from witan._modes import Mode
+from witan._modes import Blocking, Mode
 from witan._operations import operation
 from witan.attempts import Task as Task
 from witan.functions import FunctionOptions, TaskDecorator, TaskFunction
@@ -38,6 +38,7 @@ P = ParamSpec("P")
 R = TypeVar("R")
 _OWN_TTL_S = 10  # the default of a session
 TaskRule = Callable[[TaskInfo, list[WorkerInfo]], Returns[int | None]]
+OnHang = Callable[[errors.Error | None], object]
 
 
 class TaskQueue(Handle[Mode]):
@@ -71,14 +72,30 @@ class TaskQueue(Handle[Mode]):
         return decorate if function is None else decorate(function)
 
     def function_worker(
-        self, *, capacity: int = 1, tags: Sequence[str] = (), name: str = "", grace: Duration = 20
+        self,
+        *,
+        capacity: int = 1,
+        tags: Sequence[str] = (),
+        name: str = "",
+        grace: Duration = 20,
+        spare_threads: int = 0,
+        on_hang: OnHang | None = None,
     ) -> Runner[Mode]:
         """Returns a worker for the functions that task() of this object has decorated. Raises InvalidError without any.
 
         When the worker stops, `async def` functions are cancelled after `grace`, and their tasks are given back.
+        worker() explains the other options.
         """
         tags = _function_calls.with_tags(tags, self._functions.names())
-        worker = self.worker(capacity=capacity, tags=tags, name=name, grace=grace, cancel_at_stop=True)
+        worker = self.worker(
+            capacity=capacity,
+            tags=tags,
+            name=name,
+            grace=grace,
+            cancel_at_stop=True,
+            spare_threads=spare_threads,
+            on_hang=on_hang,
+        )
         return worker(self._functions.handler(self._mode))
 
     def current_task(self) -> Task[Mode]:
@@ -134,12 +151,18 @@ class TaskQueue(Handle[Mode]):
         grace: Duration = 0,
         rule: TaskRule | None = None,
         cancel_at_stop: bool = False,
+        spare_threads: int = 0,
+        on_hang: OnHang | None = None,
     ) -> Callable[[Callable[[Task[Mode]], Returns[Data | None]]], Runner[Mode]]:
         """A decorator that makes a Runner of a handler, of which `capacity` run at once.
 
         The handler returns the result. An exception fails the attempt, and InvalidError the whole task. When the worker
         stops, Task.stop is set after `grace`; only with `cancel_at_stop` does that cancel an `async def` handler.
         `rule` returns the index of the worker for a task, or None to wait.
+
+        Up to `spare_threads` further handlers run in place of handlers that ignore the end of their attempts. With
+        `on_hang`, a handler that runs 5 s beyond its timeout or beyond `grace` makes the worker leave the queue after
+        its other tasks. That plain function then gets the Runner's error or None, and should end the process.
         """
 
         def decorate(handler: Callable[[Task[Mode]], Returns[Data | None]]) -> Runner[Mode]:
@@ -148,20 +171,23 @@ class TaskQueue(Handle[Mode]):
 
             def start(handlers: Handlers) -> Run:
                 options = (capacity, tags, name, grace, handlers.decoding(rule, TaskInfo, list[WorkerInfo]))
-                return self._work(lambda native: native.work(None, handlers.serve(handler, attempt), options))
+                attempts = handlers.serve(handler, attempt)
+                return self._work(lambda native: native.work(None, attempts, options), spare_threads, on_hang)
 
             return Runner(self, f"the worker of {self.name!r}", start)
 
         return decorate
 
-    def _work(self, work: Callable[[Any], _native.Channel]) -> Run:
+    def _work(self, work: Callable[[Any], _native.Channel], spares: int = 0, on_hang: OnHang | None = None) -> Run:
         """Calls `work` with a native queue. The worker takes a session unless the queue has one of this process."""
         native, started, session = self._inner, _native.Channel.make(), None
         try:
             if self._owner is self._client or expect(Handle, self._owner)._is_inherited:
                 session = _native.Session.make(self._client._inner, _OWN_TTL_S)
                 native = _native.TaskQueue.make(session, self.name)
-            return Run(work(native.with_start_notice(started)), started, session)
+            with Handlers(Blocking()) as handlers:  # a handler that hangs may block the event loop
+                native = native.with_spare_threads(spares).with_hang_handler(handlers.decoding(on_hang, errors.Error))
+                return Run(work(native.with_start_notice(started)), started, session)
         finally:
             del native, session  # a traceback must not keep the lease
 

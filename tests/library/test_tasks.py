@@ -93,6 +93,20 @@ def test_second_signal_ends_the_grace_time(queue):
     assert (queue.tasks()["a"]["state"], queue.tasks()["a"]["attempts"]) == ("waiting", 0)
 
 
+def test_repeated_signal_and_sigkill_spend_no_attempt(queue):
+    worker = queue.work("echo started >&2; exec sleep 600", "--grace", "1h", "--ttl", "3s")
+    queue("submit", "", "--id", "a", "--attempts", "1")
+    assert worker.line(LIMIT_S) == "started"
+    subprocess.run(f"kill {worker.process.pid}", shell=True, check=True)  # another sender, such as a wrapper
+    assert "finishing the running tasks" in worker.line(LIMIT_S)
+    worker.process.terminate()
+    eventually(lambda: b'"capacity":0' in queue("list", "--workers", "--json").stdout, LIMIT_S)
+    assert queue.tasks()["a"]["state"] == "running"
+    worker.process.kill()
+    queue.work("echo $WITAN_TASK_ATTEMPT")
+    assert queue("wait", "a").stdout == b"1\n"
+
+
 def test_program_that_cannot_start_is_reported_before_the_first_task_or_call(queue, tmp_path):
     (tmp_path / "text").touch()
     for command in (["task", "work", queue.name], ["group", "join", queue.name, "--id", "a"]):

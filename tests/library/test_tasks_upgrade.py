@@ -42,6 +42,23 @@ def test_released_and_new_workers_share_a_queue_in_both_roles(queues, leader, ot
         assert queue("list").stderr == b""
 
 
+def test_released_leader_serves_a_worker_that_is_killed_during_its_stop(queues, tmp_path):
+    old, new = queues["old"], queues["new"]
+    old.join("old", "cat")
+    script = f"echo started >&2; until test -e {tmp_path}/$WITAN_TASK_ID; do sleep 0.1; done; echo new"
+    worker = new.join("new", script, "--capacity=3", "--grace=1h", "--ttl=3s")
+    for name in ("finished", "killed"):
+        old("submit", "old", "--id", name)
+        assert worker.line(LIMIT_S) == "started"
+    worker.process.terminate()
+    eventually(lambda: b'"capacity":0' in old("list", "--workers", "--json").stdout, LIMIT_S)
+    (tmp_path / "finished").touch()
+    assert old("wait", "finished").stdout == b"new\n"
+    worker.process.kill()
+    assert old("wait", "killed").stdout == b"old"
+    assert not any(b"/assigned/" in key for key in old.keys())
+
+
 def test_released_leader_reads_new_spellings_and_leaves_schedules_with_options_alone(queues):
     old, new = queues["old"], queues["new"]
     leader = old.join("old", "cat")

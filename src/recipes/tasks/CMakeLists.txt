@@ -5,7 +5,7 @@ witan_module(
   HEADERS backlog.h bulk.h clock.h cron.h intake.h keys.h leader.h observers.h planner.h producer.h purge.h quota.h
           records.h step.h task_line.h testing/queue_fixture.h ticker.h timetable.h worker.h worker_pool.h
   TESTS backlog_test.cc clock_test.cc queue_test.cc records_test.cc task_line_test.cc ticker_test.cc timetable_test.cc
-        worker_pool_test.cc
+        worker_pool_test.cc worker_test.cc
   DEPS foundation/base foundation/env foundation/wire client/connection
   LIBS absl::strings
   TEST_LIBS witan_fake_etcd

@@ -16,7 +16,8 @@ Backlog::Backlog(client::Api& api, const Keys& keys, Task on_change)
                      [this](const Error& error) {
                        error_ = error;
                        on_change_();
-                     }}) {}
+                     },
+                 .ends_at_refusal = true}) {}
 
 bool Backlog::expect(const std::string& id) {
   if (open_.contains(id)) return false;

@@ -32,11 +32,18 @@ Leader::Leader(client::Api& api, const Keys& keys, LeaderOptions options)
                        stale_ = true;
                        plan();
                      },
-                 .on_error = [this](const Error& error) { options_.on_error(error); }}) {
+                 .on_error = [this](const Error& error) { on_unreadable(error); },
+                 .ends_at_refusal = true}) {
   batcher_.use_reserve();
 }
 
 Leader::~Leader() { discard(api_.loop(), std::move(planner_)); }
+
+void Leader::on_unreadable(const Error& error) {
+  options_.on_error(error);
+  stale_ = true;
+  plan_.schedule();
+}
 
 // The new planner would not know the undecided steps of the old one, and would overload workers.
 void Leader::start_again() {

@@ -30,7 +30,8 @@ struct LeaderOptions {
   AskRule& rule;    // empty: the default
   const QueueClock& clock;
   FindZone find_zone = nullptr;
-  // Runs if the servers refuse to let this client read or write the queue. Must not destroy the leader.
+  // Runs each time that the servers refuse to let this client read or write the queue. The leader tries again after a
+  // pause. Must not destroy the leader.
   Function<void(const Error&)> on_error;
 };
 
@@ -44,6 +45,8 @@ class Leader {
  private:
   // Commits the steps that are due, and sets the timer for the next ones.
   void plan();
+  // Reports the error of the follower, and reads the queue again.
+  void on_unreadable(const Error& error);
   // Replaces the planner, and reads the queue again.
   void start_again();
   // Passes the offer to the rule, and its answer to the planner.

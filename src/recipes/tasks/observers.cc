@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "client/connection/resumption.h"
+
 namespace witan::tasks {
 namespace {
 
@@ -23,7 +25,7 @@ void EndObserver::read() {
 }
 
 void EndObserver::on_read(Result<Stored> task) {
-  if (!task && client::is_passing(task.error())) {
+  if (!task && api_.resumption().waits(task.error(), client::Life::Running)) {
     return timer_.start(api_.pause(backoff_), [this] { read(); });
   }
   if (!task || has_ended(task->record.state)) return done_(std::move(task));

@@ -21,7 +21,7 @@
 
 namespace witan::tasks {
 
-// Calls `done` once, when the task has ended. Keeps waiting while no server answers. Errors: as read_task().
+// Calls `done` once, when the task has ended. Errors: those of read_task() after which Resumption does not wait.
 class EndObserver {
  public:
   EndObserver(client::Api& api, Keys keys, std::string id, client::Api::Done<Stored> done);

@@ -58,6 +58,7 @@ void Planner::apply(const client::Event& change) {
   } else {
     task->second.assignments[std::string(key.worker)] = change.kv.create_revision;
   }
+  task->second.is_detached = !is_deletion(change) && change.kv.lease == 0;
   end_step(task);
 }
 
@@ -429,7 +430,8 @@ std::optional<Write> Planner::chore_of(const std::string& id, const Node& node, 
     write.require(stray, CreatedAt, node.assignments.at(name)).erase(stray);
   } else if (need.kind == Need::Kind::LostAttempt) {
     const Record& record = *node.record;
-    write.put(key, encode(planted(Bug::CrashSpendsNoAttempt) ? given_back(record) : attempt_lost(record, now_.wall)))
+    const bool is_excused = node.is_detached || planted(Bug::CrashSpendsNoAttempt);
+    write.put(key, encode(is_excused ? given_back(record) : attempt_lost(record, now_.wall)))
         .erase(keys_.assignment(record.worker, id));
   } else if (need.kind == Need::Kind::FailedDependency) {
     const Node& dependency = nodes_.at(name);

@@ -133,8 +133,9 @@ class Planner {
     std::optional<LanePlace> place;
     std::optional<Alarms<Instant>::iterator> alarm;
     std::optional<Alarms<WallTime>::iterator> wall_alarm;
-    bool dirty = false;  // in dirty_
-    bool chore = false;  // in chores_
+    bool is_detached = false;  // the assignment has no lease, because its worker leaves in order
+    bool dirty = false;        // in dirty_
+    bool chore = false;        // in chores_
   };
   using Nodes = std::map<std::string, Node, std::less<>>;
 

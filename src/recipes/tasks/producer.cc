@@ -163,6 +163,11 @@ void Producer::schedule(const std::string& name, ScheduleRecord record, Done<voi
     const Result<ScheduleRecord> old = decode_schedule(found != nullptr ? found->value : "");
     record.last = api_.loop().wall();
     if (old) keep_progress(name, *old, record);
+    if (old && old->timetable == record.timetable) {
+      record.next = old->next;
+    } else if (!record.timetable.expression().empty() && record.timetable.zone_name().empty()) {
+      record.next = record.timetable.next(record.last);
+    }
     Write write;
     if (!old || *old != record) write.put(keys_.schedule(name), encode(record));
     return write;

@@ -32,6 +32,7 @@ void Purge::read() {
     result_ = error;
     continue_later();
   };
+  handlers.ends_at_refusal = true;
   follower_.emplace(api_, keys_.task(""), client::prefix_end(keys_.task("")), std::move(handlers));
   expect_progress();
 }

@@ -171,6 +171,7 @@ std::string encode(const Record& record) {
   out.optional("worker", record.worker).optional("worker_name", record.worker_name).optional("error", record.error);
   out.optional("delay_ms", record.delay.count()).optional("lost_on", record.lost_on);
   if (record.pause) out.field("pause_ms", record.pause->count());
+  if (record.exclusive) out.field("exclusive", true);
   return out.close('}').take();
 }
 
@@ -195,7 +196,8 @@ Result<Record> decode_record(std::string_view bytes) {
                 .worker_name = root["worker_name"].text(),
                 .error = root["error"].text(),
                 .delay = milliseconds(read_ms(root["delay_ms"])),
-                .lost_on = root["lost_on"].text()};
+                .lost_on = root["lost_on"].text(),
+                .exclusive = root["exclusive"].flag()};
   if (const wire::Json pause = root["pause_ms"]) record.pause = milliseconds(read_ms(pause));
   TRY(document.check());
   TRY(check(record));
@@ -211,6 +213,8 @@ std::string encode(const WorkerRecord& worker) {
       .optional("more_tags", std::vector(more, worker.tags.end()));
   out.field("capacity", worker.capacity).optional("clock_ms", worker.clock.ms);
   if (worker.reads != kFormat) out.field("reads", worker.reads);
+  out.optional("stuck", worker.stuck);
+  if (worker.stopping) out.field("stopping", true);
   return out.close('}').take();
 }
 
@@ -222,7 +226,9 @@ Result<WorkerRecord> decode_worker(std::string_view bytes) {
                       .tags = root["tags"].texts(),
                       .capacity = root["capacity"].number<uint32_t>(),
                       .clock = {read_ms(root["clock_ms"])},
-                      .reads = root["reads"].number(kFormat)};
+                      .reads = root["reads"].number(kFormat),
+                      .stuck = root["stuck"].number<uint32_t>(),
+                      .stopping = root["stopping"].flag()};
   for (std::string& tag : root["more_tags"].texts()) worker.tags.push_back(std::move(tag));
   TRY(document.check());
   TRY(check(worker));
@@ -234,7 +240,7 @@ std::string encode(const ScheduleRecord& schedule) {
   const Timetable& timetable = schedule.timetable;
   out.open('{').field("format", format_of(schedule)).field("when", timetable.portable_text());
   if (timetable.text() != timetable.portable_text()) out.field("written", timetable.text());
-  out.field("last_ms", schedule.last.ms);
+  out.field("last_ms", schedule.last.ms).optional("next_ms", schedule.next.ms);
   if (schedule.overlap == Overlap::Skip) out.field("overlap", std::string_view("skip"));
   out.optional("last_task", schedule.last_task).optional("error", schedule.error);
   write_policy(out, schedule.policy);
@@ -249,6 +255,7 @@ Result<ScheduleRecord> decode_schedule(std::string_view bytes) {
   const std::string overlap = root["overlap"].text("allow");
   if (overlap != "allow" && overlap != "skip") return fail(Code::Invalid, "the overlap is neither allow nor skip");
   schedule.overlap = overlap == "skip" ? Overlap::Skip : Overlap::Allow;
+  schedule.next = {read_ms(root["next_ms"])};
   schedule.last_task = root["last_task"].text();
   schedule.error = root["error"].text();
   schedule.policy = TRY(read_policy(root));

@@ -67,6 +67,7 @@ struct Record {
   // The worker that has vanished during the last attempt. A running task with this field runs alone.
   std::string lost_on{};
   std::optional<milliseconds> pause{};  // the last failed attempt has asked for this pause in place of the backoff
+  bool exclusive = false;  // a tick with Overlap::Skip: a timeout ends the attempt only when the handler returns
 
   friend bool operator==(const Record&, const Record&) = default;
 };
@@ -77,6 +78,8 @@ struct WorkerRecord {
   int64_t capacity = 1;      // 0: takes no tasks now
   WallTime clock{};          // the worker's time when it wrote the record; 0: unknown
   uint32_t reads = kFormat;  // the highest format that the worker reads
+  int64_t stuck = 0;         // handlers that ignore the end of their attempts
+  bool stopping = false;
 
   friend bool operator==(const WorkerRecord&, const WorkerRecord&) = default;
 };
@@ -92,6 +95,7 @@ struct ScheduleRecord {
   Overlap overlap = Overlap::Allow;
   std::string last_task{};  // an id; only with Overlap::Skip
   std::string error{};      // why the leader cannot make the ticks
+  WallTime next{};          // the tick of cron after `last`, only for monitoring; 0: unknown
 
   friend bool operator==(const ScheduleRecord&, const ScheduleRecord&) = default;
 };

@@ -108,6 +108,7 @@ std::optional<Write> Ticker::write_of(const std::string& name, const Schedule& s
     const WallTime latest = record.timetable.latest(now, schedule.zone);
     if (latest <= record.last && !is_in_the_future(record.last, now)) return {};
     record.last = latest;
+    if (!record.timetable.expression().empty()) record.next = record.timetable.next(latest, schedule.zone);
     if (latest >= schedule.since) add_task(name, record, write);
   }
   write.put(keys_.schedule(name), encode(record));
@@ -128,7 +129,9 @@ void Ticker::add_task(const std::string& name, ScheduleRecord& record, Write& wr
   const KnownTask existing = find_task_(id);
   write.require(keys_.task(id), Condition::Kind::ModifiedAt, existing.modified);
   if (existing.modified != 0) return;  // A program has submitted the id, or a wrong clock has made the tick before.
-  write.put(keys_.task(id), encode(Record{.policy = record.policy, .data_size = record.data.size()}));
+  const Record task{
+      .policy = record.policy, .data_size = record.data.size(), .exclusive = record.overlap == Overlap::Skip};
+  write.put(keys_.task(id), encode(task));
   if (!record.data.empty()) write.put(keys_.data(id), record.data);
 }
 

@@ -28,6 +28,18 @@ TEST_F(TaskQueueTest, TicksAreSkippedWhileTheLastTaskIsUnfinished) {
   EXPECT_EQ(worker.started.size(), 2U);
 }
 
+TEST_F(TaskQueueTest, CronScheduleNamesItsNextTickForMonitoring) {
+  const auto stored = [&] { return decode_schedule(etcd_.find(kKeys.schedule("s"))->value).value(); };
+  schedule("* * * * *");
+  const WallTime first = stored().timetable.next(loop_.wall());
+  run(seconds(200));
+  schedule("* * * * *");
+  EXPECT_EQ(stored().next, first);
+  add_quick_worker();
+  run();
+  EXPECT_EQ(stored().next, stored().timetable.next(loop_.wall()));
+}
+
 TEST_F(TaskQueueTest, LeaderWithoutTheZoneSaysSoAndLeavesTheTickToTheNextLeader) {
   const auto error = [&] { return decode_schedule(etcd_.find(kKeys.schedule("s"))->value)->error; };
   TestWorker& first = add_quick_worker();

@@ -14,7 +14,6 @@
 
 #include "client/connection/error_kind.h"
 #include "client/connection/listing.h"
-#include "client/connection/range_follower.h"
 #include "foundation/base/check.h"
 #include "foundation/base/planted.h"
 #include "foundation/wire/json.h"
@@ -25,8 +24,21 @@ namespace {
 
 constexpr Duration kWorkerReadTimeout = seconds(5);
 constexpr size_t kKeysOfDataRead = 128;  // the limit of servers for the operations of a transaction
-// A handler that runs this long after the end of its claim lowers the capacity of the worker.
-constexpr Duration kOverdueAfter = seconds(1);
+// A handler that runs this long after the end of its claim is stuck. Also the interval of review_stuck().
+constexpr Duration kStuckAfter = seconds(1);
+// Leaves a handler time for its cleanup. With a grace of 20 s, a worker still ends within the 30 s of Kubernetes.
+constexpr Duration kHangsAfter = seconds(5);
+// A handler that hangs delays its schedule this long at most, because the handler may never return.
+constexpr Duration kLongestExclusion = std::chrono::hours(1);
+// See review_stuck().
+constexpr Duration kShortestDrain = seconds(10);
+constexpr int kHangPerDrain = 10;
+// The time in which a program turns a signal into stop(), also on a busy machine. See take_deferral().
+constexpr Duration kDeferral = milliseconds(250);
+constexpr Duration kCostOfDeferral = 10 * kDeferral;
+constexpr Duration kCreditOfDeferrals = 4 * kCostOfDeferral;
+// A worker that lacks a right for this long leaves the queue. The default TTL, after which a crash has the same effect.
+constexpr Duration kLongestRefusal = seconds(10);
 // Longer than the pause between two requests for a lease, so that the last request has asked for the reserve.
 constexpr Duration kFirstLeaseCheck = client::Backoff::kLongest + seconds(1);
 // A reading of the clock can have reached the leader late, so the worker replaces the reading at this age.
@@ -41,6 +53,13 @@ Write replacement(const Keys& keys, const Claim& claim, const Record& record) {
       .put(key, encode(record))
       .erase(claim.place.key);
   return write;
+}
+
+Error hang_error(const Claim& claim) {
+  return {Code::Timeout,
+          fmt::format("the handler of the task {} hangs beyond its timeout of {}, and keeps a thread until the process "
+                      "ends: give its blocking calls a time limit",
+                      claim.id, wire::duration_text(claim.record.policy.timeout))};
 }
 
 }  // namespace
@@ -60,11 +79,11 @@ Worker::Worker(client::Session& session, Keys keys, WorkerOptions options, Handl
       listener_(session.listen({.on_lost = [this](LeaseId) { on_lease_lost(); },
                                 .on_granted = {},
                                 .on_renewed = [this](LeaseId) { reconcile_.schedule(); }})),
-      stop_timer_(api_.loop()), batcher_(api_), reconcile_(api_.loop(), [this] { reconcile(); }),
-      registrations_(follow(keys_.worker(""), &Worker::on_member)),
+      review_timer_(api_.loop()), stop_timer_(api_.loop()), batcher_(api_),
+      reconcile_(api_.loop(), [this] { reconcile(); }), registrations_(follow(keys_.worker(""), &Worker::on_member)),
       assignments_(follow(keys_.assignments(name_), &Worker::on_assignment)) {
   for (client::Cache* cache : {&registrations_, &assignments_}) {
-    cache->on_refusal([this](const Error& error) { abort(error); });
+    cache->on_refusal([this](const Error& error) { on_error(error); });
   }
   // A backlog that has filled the quota shrinks only if workers can join and store their outcomes.
   session_.use_reserve();
@@ -99,15 +118,16 @@ void Worker::enter() {
   WorkerRecord record = wanted_record();
   // The time would be as old as the outage that has taken the lease. publish() adds the time afterwards.
   if (was_registered_) record.clock = {};
-  ticket_ = session_.queue().enter(keys_.worker(name_), encode(record), Instant::never(),
-                                   [this](Result<client::Place> place) { on_entered(std::move(place)); });
+  ticket_ = session_.queue().enter(
+      keys_.worker(name_), encode(record), Instant::never(),
+      [this](Result<client::Place> place) { on_entered(std::move(place)); }, life());
 }
 
 void Worker::await_first_lease() {
   session_.with_lease(kFirstLeaseCheck, guard_.wrap([this](const Result<LeaseId>& lease) {
     if (lease || stopping_ || session_.closed()) return;
     const std::optional<Error>& refusal = session_.last_error();
-    if (refusal && refusal->code == Code::Exhausted) return abort(*refusal);
+    if (refusal && refusal->code == Code::Exhausted && !waits_after(*refusal)) return abort(*refusal);
     await_first_lease();
   }));
 }
@@ -117,14 +137,10 @@ void Worker::on_entered(Result<client::Place> place) {
   if (place) {
     place_ = *std::move(place);
     was_registered_ = true;
+    refusals_.reset();
     return;
   }
   ticket_ = 0;
-  // A full quota is an error for a new worker. A worker that has run waits until there is room again.
-  if (was_registered_ && place.error().code == Code::Exhausted) {
-    api_.troubles().on_refusal(with_quota_advice(place.error()));
-    return later([this] { enter(); });
-  }
   abort(place.error());
 }
 
@@ -140,7 +156,12 @@ void Worker::on_member(const client::TableChange& change) {
   std::optional<ClockReading> reading;
   if (record->clock != WallTime()) reading = ClockReading{record->clock, api_.loop().now()};
   if (process_of(parsed.worker) != name_) clock_.set(key, reading);
-  members_[key] = {change.item.create_revision(), change.item.mod_revision(), record->capacity, reading};
+  members_[key] = {change.item.create_revision(),
+                   change.item.mod_revision(),
+                   record->capacity,
+                   reading,
+                   record->stuck,
+                   record->stopping};
   ages_.emplace(change.item.create_revision(), key);
 }
 
@@ -167,15 +188,16 @@ void Worker::reconcile() {
 
 // A registration that is the oldest one stays the oldest one, so its existence fences the writes of the leader.
 void Worker::check_place() {
+  // Servers renew the lease of a worker without rights, which would keep its tasks and the lead from the other workers.
+  // client::Queue gives up the lease if the deletion of the registration is denied, too.
+  if (place_ && !stopping_ && refusals_ && refusals_->last - refusals_->first >= kLongestRefusal) {
+    detach_assignments();
+    return enter_again();
+  }
   // A missing key proves nothing until the watch has reached the revision of the registration.
   if (!place_ || registrations_.revision() < place_->create_revision) return;
   const std::pair own(place_->create_revision, place_->key);
-  if (!ages_.contains(own)) {  // An operator has deleted or damaged the key.
-    place_.reset();
-    leader_.reset();
-    session_.queue().leave(std::exchange(ticket_, 0));
-    return later([this] { enter(); });
-  }
+  if (!ages_.contains(own)) return enter_again();  // An operator has deleted or damaged the key.
   if (handlers_.on_start) std::exchange(handlers_.on_start, nullptr)();
   if (leader_ != nullptr || *ages_.begin() != own) return;
   leader_ = std::make_unique<Leader>(api_, keys_,
@@ -183,7 +205,23 @@ void Worker::check_place() {
                                                    .rule = handlers_.rule,
                                                    .clock = clock_,
                                                    .find_zone = options_.find_zone,
-                                                   .on_error = [this](const Error& error) { abort(error); }});
+                                                   .on_error = [this](const Error& error) { on_error(error); }});
+}
+
+void Worker::enter_again() {
+  place_.reset();
+  leader_.reset();
+  session_.queue().leave(std::exchange(ticket_, 0));
+  later([this] { enter(); });
+}
+
+void Worker::on_error(const Error& error) {
+  if (!waits_after(error)) return abort(error);
+  if (client::setback_of(error) != client::Setback::Access) return;
+  const Instant now = api_.loop().now();
+  if (!refusals_ || now - refusals_->last > 2 * client::Backoff::kLongest) refusals_ = Refusals{.first = now};
+  refusals_->last = now;
+  reconcile_.schedule();
 }
 
 const Worker::Member* Worker::own_member() const {
@@ -191,16 +229,30 @@ const Worker::Member* Worker::own_member() const {
   return found != members_.end() && found->second.created == place_->create_revision ? &found->second : nullptr;
 }
 
+int64_t Worker::places() const { return options_.record.capacity - std::max<int64_t>(stuck_ - options_.spares, 0); }
+
+int64_t Worker::wanted_capacity() const {
+  if (stopping_ || drains_) return 0;
+  if (stuck_ == 0) return places();
+  // The leader subtracts the tasks that are still assigned, so their stuck handlers would count twice.
+  const int64_t assigned = std::ranges::count_if(attempts_, [](const auto& entry) {
+    return entry.second.stuck && entry.second.phase == Attempt::Phase::Deferred;
+  });
+  return std::min(places() + assigned, kMaxCapacity);
+}
+
 WorkerRecord Worker::wanted_record() const {
   WorkerRecord record = options_.record;
   record.capacity = wanted_capacity();
   record.clock = api_.loop().wall();
   record.reads = kFormatOfOptions;
+  record.stuck = stuck_;
+  record.stopping = stopping_;
   return record;
 }
 
 bool Worker::is_published(const Member& own) const {
-  if (own.capacity != wanted_capacity() || !own.clock) return false;
+  if (own.capacity != wanted_capacity() || own.stuck != stuck_ || own.stopping != stopping_ || !own.clock) return false;
   const Instant now = api_.loop().now();
   return clocks_agree(own.clock->at(now), api_.loop().wall()) && now - own.clock->arrived < kOldestReading;
 }
@@ -216,7 +268,7 @@ void Worker::publish() {
       .put(place_->key, encode(wanted_record()), place_->lease);
   batcher_.add(std::move(write), Instant::never(), [this](const Result<Written>& written) {
     if (written) return;  // The change of the key follows, also after a refusal.
-    if (written.error().code == Code::Refused) return abort(written.error());
+    if (written.error().code == Code::Refused) on_error(written.error());
     later([this] {
       published_over_ = 0;
       reconcile_.schedule();
@@ -230,13 +282,42 @@ void Worker::publish() {
 void Worker::stop() {
   if (stopping_) return;
   stopping_ = true;
+  detach_assignments();
   reconcile_.schedule();
   stop_timer_.start(result_ ? options_.grace : Duration::zero(), [this] {
     for (auto& [id, attempt] : attempts_) {
       attempt.interrupted = true;
       if (attempt.running) handlers_.on_interrupt(id);
     }
+    if (handlers_.on_abandon) stop_timer_.start(kHangsAfter, [this] { abandon(); });
   });
+}
+
+// 1. A supervisor asks the worker to stop, and kills the process before the handlers have returned.
+// 2. The end of the lease deletes the registration, but not these assignments.
+// 3. The leader, which may start only later, finds assignments without a lease and gives their tasks back.
+// The write keeps the create revision, which is the fencing token. If the write fails, a kill counts as a crash.
+// Test: TaskQueueTest.WorkerThatIsKilledDuringItsStopSpendsNoAttempt
+void Worker::detach_assignments() {
+  for (const auto& [key, id] : by_key_) {
+    const Attempt* attempt = find_claimed(id);
+    if (attempt == nullptr || !attempt->running) continue;
+    Write write;
+    write.require(key, Condition::Kind::CreatedAt, attempt->claim.place.create_revision)
+        .put(key, encode(attempt->claim.record));
+    batcher_.add(std::move(write), Instant::never(), [](const Result<Written>&) {});
+  }
+}
+
+void Worker::abandon() {
+  CHECK(stopping_ && !has_abandoned_);
+  has_abandoned_ = true;
+  stop_timer_.cancel();
+  for (const auto& [id, attempt] : attempts_) {
+    if (attempt.running) attempt.phase == Attempt::Phase::Deferred ? end_deferred(id) : release(id);
+  }
+  handlers_.on_abandon();
+  reconcile_.schedule();
 }
 
 // Keeps the first error, which is the cause. Skips the sweep, because its requests would probably fail in the same way.
@@ -253,16 +334,16 @@ void Worker::abort(const Error& error) {
 // Test: TaskQueueTest.WorkerThatStopsSpendsNoAttempt
 void Worker::wind_down() {
   const Member* own = own_member();
-  if (exit_ == Exit::Open && own != nullptr && own->capacity == 0) sweep();
-  if (running_ > 0) return;
+  if (exit_ == Exit::Open && own != nullptr && own->stopping) sweep();
+  if (running_ > 0 && !has_abandoned_) return;
   if (!std::exchange(has_limit_, true)) {
     stop_timer_.start(options_.timeout, [this] {
-      if (attempts_.empty()) return end({});
+      if (by_key_.empty()) return end({});
       const std::string text = "the outcomes of the last tasks could not be stored, so these tasks may run again";
       end(full_quota_ ? Error{Code::Exhausted, text + ": " + full_quota_->message} : Error{Code::Unavailable, text});
     });
   }
-  if (!attempts_.empty() || exit_ >= Exit::Leaving || (exit_ != Exit::Swept && session_.lease() != 0)) return;
+  if (!by_key_.empty() || exit_ >= Exit::Leaving || (exit_ != Exit::Swept && session_.lease() != 0)) return;
   exit_ = Exit::Leaving;
   place_.reset();
   leader_.reset();
@@ -336,7 +417,7 @@ void Worker::on_data(const std::vector<RunId>& ids, const Result<client::TxnResp
   reconcile_.schedule();
   if (!response) {
     unread_.insert(unread_.begin(), ids.begin(), ids.end());
-    if (!client::is_passing(response.error())) abort(response.error());
+    on_error(response.error());
     return later([this] {
       reading_ = false;
       reconcile_.schedule();
@@ -362,21 +443,18 @@ void Worker::on_data(const std::vector<RunId>& ids, const Result<client::TxnResp
 }
 
 void Worker::start_handlers() {
-  for (; !ready_.empty() && !stopping_ && running_ < options_.record.capacity; ready_.pop_front()) {
+  for (; !ready_.empty() && !stopping_ && running_ - stuck_ < places(); ready_.pop_front()) {
     const RunId id = ready_.front();
     Attempt* attempt = find_claimed(id);
     if (attempt == nullptr || !session_.holds(attempt->claim.place.lease)) continue;
     attempt->running = true;
     ++running_;
-    set_timer(*attempt, attempt->claim.record.policy.timeout, [this, id] {
-      const Record& record = attempts_.at(id).claim.record;
-      const std::string error = "the attempt timed out after " + wire::duration_text(record.policy.timeout);
-      end_with(id, attempt_failed(record, error, api_.loop().wall()));
-    });
+    attempt->started = api_.loop().now();
+    set_timer(*attempt, attempt->claim.record.policy.timeout, [this, id] { time_out(id); });
     handlers_.on_run(id, attempt->claim, std::move(attempt->data));
   }
   // The remaining tasks were assigned before the leader knew of the lower capacity.
-  if (!stopping_ && overdue_ == 0) return;
+  if (!stopping_ && places() == options_.record.capacity) return;
   for (const RunId id : std::exchange(ready_, {})) release(id);
   if (!stopping_) return;
   for (const RunId id : std::exchange(unread_, {})) release(id);
@@ -399,9 +477,10 @@ void Worker::finish(RunId id, Outcome outcome) {
   CHECK(attempt.running, "a handler has returned twice");
   attempt.running = false;
   --running_;
-  if (attempt.overdue) --overdue_;
+  if (attempt.stuck) --stuck_;
   api_.loop().cancel(std::exchange(attempt.timer, 0));
   reconcile_.schedule();
+  if (attempt.phase == Attempt::Phase::Deferred) return end_deferred(id);
   if (attempt.phase != Attempt::Phase::Claimed) return advance(id, attempt.phase);
   const Record& record = attempt.claim.record;
   const WallTime now = api_.loop().wall();
@@ -415,8 +494,42 @@ void Worker::finish(RunId id, Outcome outcome) {
     case Outcome::Kind::Hopeless: return end_with(id, failed(record, outcome.text, now));
     case Outcome::Kind::Failed: break;
   }
-  // The task has not caused an interruption, so the attempt does not count.
-  end_with(id, attempt.interrupted ? given_back(record) : attempt_failed(record, outcome.text, now, outcome.pause));
+  // The task has not caused a stop, so the attempt does not count. During the grace, the signal of the stop may have
+  // ended a child process of the handler. Only a handler that asks for a pause has certainly failed by itself.
+  if (attempt.interrupted || (stopping_ && !outcome.pause)) return end_with(id, given_back(record));
+  const bool is_deferred = outcome.may_precede_stop && take_deferral();
+  if (!is_deferred) return end_with(id, attempt_failed(record, outcome.text, now, outcome.pause));
+
+  // 1. A supervisor signals all processes. 2. A child process ends, and its handler fails. 3. stop() is called.
+  // Test: TaskQueueTest.FailureJustBeforeOrDuringAStopSpendsNoAttempt
+  attempt.error = std::move(outcome.text);
+  advance(id, Attempt::Phase::Deferred);
+  set_timer(attempt, kDeferral,
+            [this, id] { stopping_ ? end_with(id, given_back(attempts_.at(id).claim.record)) : end_deferred(id); });
+}
+
+// A deferred failure keeps its place. This token bucket limits the deferrals to a tenth of the time of all places, so
+// that a backlog of failing tasks is not slowed down. Each place can have four deferrals in a row.
+bool Worker::take_deferral() {
+  const Instant now = api_.loop().now();
+  const Instant paid = std::max(deferrals_paid_, now) + kCostOfDeferral / options_.record.capacity;
+  if (paid > now + kCreditOfDeferrals) return false;
+  deferrals_paid_ = paid;
+  return true;
+}
+
+// An exclusive task stays assigned, so that neither its retry nor the next tick runs beside the handler.
+void Worker::time_out(RunId id) {
+  Attempt& attempt = attempts_.at(id);
+  attempt.error = "the attempt timed out after " + wire::duration_text(attempt.claim.record.policy.timeout);
+  advance(id, Attempt::Phase::Deferred);
+  if (!attempt.claim.record.exclusive) end_deferred(id);
+}
+
+void Worker::end_deferred(RunId id) {
+  const Attempt& attempt = attempts_.at(id);
+  CHECK(attempt.phase == Attempt::Phase::Deferred);
+  end_with(id, attempt_failed(attempt.claim.record, attempt.error, api_.loop().wall()));
 }
 
 void Worker::release(RunId id) {
@@ -443,20 +556,21 @@ void Worker::commit(RunId id, const std::shared_ptr<const Write>& write) {
     later([this, id, write, error = written.error()] {
       const auto found = attempts_.find(id);
       if (found == attempts_.end() || found->second.phase == Attempt::Phase::Ended) return;
-      if (error.code == Code::Refused) return abort(error);
+      if (error.code == Code::Invalid && client::error_kind(error) == client::ErrorKind::RequestTooLarge) {
+        // The servers have a lower limit for requests than kMaxData.
+        const std::string text = "the result cannot be stored: " + error.message;
+        return end_with(id, failed(found->second.claim.record, text, api_.loop().wall()));
+      }
+      const bool is_rejected = error.code == Code::Refused || error.code == Code::Invalid;
+      if (is_rejected) on_error(error);
       // A repetition is safe after an unknown outcome, because an applied write has deleted its own condition.
-      if (error.code != Code::Invalid) return commit(id, write);
-      // Other errors with this code, such as a wrong password, would also reject the next write.
-      if (client::error_kind(error) != client::ErrorKind::RequestTooLarge) return abort(error);
-      // The servers have a lower limit for requests than kMaxData.
-      const std::string text = "the result cannot be stored: " + error.message;
-      end_with(id, failed(found->second.claim.record, text, api_.loop().wall()));
+      if (!is_rejected || waits_after(error)) commit(id, write);
     });
   });  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the destructor of Function frees the closure
 }
 
 // The phase never goes back, because the answer to a write and the watch can report the end in either order. The worker
-// cannot kill a handler. So a handler that outlasts its claim lowers the capacity, and the leader uses other workers.
+// cannot kill a handler. So a handler that outlasts its claim takes a spare, or else lowers the capacity.
 void Worker::advance(RunId id, Attempt::Phase phase) {
   const auto found = attempts_.find(id);
   if (found == attempts_.end()) return;
@@ -464,16 +578,54 @@ void Worker::advance(RunId id, Attempt::Phase phase) {
   const Attempt::Phase before = std::exchange(attempt.phase, std::max(attempt.phase, phase));
   if (before == Attempt::Phase::Claimed && attempt.running) {
     handlers_.on_lost(id);
-    set_timer(attempt, kOverdueAfter, [this, &attempt] {
-      attempt.overdue = true;
-      ++overdue_;
+    set_timer(attempt, kStuckAfter, [this, &attempt] {
+      attempt.stuck = true;
+      ++stuck_;
+      if (stuck_ == 1) review_stuck();
       reconcile_.schedule();
     });
   }
   if (attempt.phase != Attempt::Phase::Ended) return;
   if (before != Attempt::Phase::Ended) by_key_.erase(attempt.claim.place.key);
-  if (!attempt.running) attempts_.erase(found);
   reconcile_.schedule();
+  if (attempt.running) return;
+  api_.loop().cancel(attempt.timer);
+  attempts_.erase(found);
+}
+
+// ---- Stuck handlers -----------------------------------------------------------------------------
+
+// Only the end of the process frees the thread of a handler that hangs. That end must not interrupt other handlers,
+// because regular hangs would then keep a long task from ever finishing. So the worker drains. A drain behind a long
+// task would idle the whole worker, so the worker drains only while all other handlers are young. The limit of their
+// age grows with the duration of the hang, so that a worker with only long tasks is replaced, too.
+void Worker::review_stuck() {
+  if (has_abandoned_ || exit_ == Exit::Ended) return;
+  if (stuck_ > 0) review_timer_.start(kStuckAfter, [this] { review_stuck(); });
+  reconcile_.schedule();
+  std::optional<Error> hang;
+  Duration longest_hang{};
+  Duration longest_other{};
+  bool has_work = false;  // another handler, or a write
+  for (auto& [id, attempt] : attempts_) {
+    const Duration age = attempt.running ? api_.loop().now() - attempt.started : Duration::zero();
+    const Duration excess = age - attempt.claim.record.policy.timeout;
+    if (excess >= kLongestExclusion && attempt.phase == Attempt::Phase::Deferred) end_deferred(id);
+    has_work = has_work || excess < kHangsAfter || attempt.phase == Attempt::Phase::Ending;
+    if (excess < kHangsAfter) {
+      longest_other = std::max(longest_other, age);
+      continue;
+    }
+    longest_hang = std::max(longest_hang, excess);
+    hang = hang_error(attempt.claim);
+    if (!attempt.is_reported) api_.troubles().report(*hang);
+    attempt.is_reported = true;
+  }
+  drains_ = hang && handlers_.on_abandon && longest_other < kShortestDrain + longest_hang / kHangPerDrain;
+  if (!drains_ || has_work) return;
+  if (!stopping_) result_ = *hang;
+  stop();
+  abandon();
 }
 
 }  // namespace witan::tasks

@@ -16,6 +16,7 @@
 #include "client/connection/batcher.h"
 #include "client/connection/cache.h"
 #include "client/connection/queue.h"
+#include "client/connection/resumption.h"
 #include "client/connection/session.h"
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
@@ -41,12 +42,13 @@ Write completion(const Keys& keys, const Claim& claim, std::string result, WallT
 struct Outcome {
   enum class Kind : uint8_t {
     Done,
-    Failed,    // spends the attempt, unless the worker has interrupted the handler in order to stop
+    Failed,    // spends the attempt, unless the worker stops
     Hopeless,  // fails the task without further attempts
   };
   Kind kind = Kind::Done;
   std::string text{};                   // the result or the error
   std::optional<milliseconds> pause{};  // after Failed, in place of the backoff
+  bool may_precede_stop = false;        // after Failed: the cause can be a signal that will also stop the worker
 };
 
 struct WorkerOptions {
@@ -55,21 +57,28 @@ struct WorkerOptions {
   Duration grace{};               // between stop() and the interruption of the handlers
   Duration timeout = seconds(5);  // for the last writes of a worker that stops
   FindZone find_zone = nullptr;   // null: the worker knows no time zone
+  int64_t spares = 0;             // handlers beyond the capacity, which run in place of stuck ones
 };
 
+// A handler is *stuck* if it ignores the end of its attempt. A handler *hangs* if it also outlasts the timeout of its
+// task, or the grace of a stop, by some seconds.
+//
 // All calls and callbacks run on the loop of the session. Callbacks must not call or destroy the worker.
 class Worker {
  public:
   using RunId = uint64_t;  // identifies a call of the handler; never reused
   struct Handlers {
-    // Starts the handler, which must end with finish(). No more handlers run than the capacity allows.
+    // Starts the handler, which must end with finish(). No more handlers run than the capacity and the spares allow.
     Function<void(RunId, const Claim&, std::string data)> on_run;
     Function<void(RunId)> on_interrupt;  // the worker stops; the handler can still complete the task
-    Function<void(RunId)> on_lost;       // the claim has ended while the handler runs
-    // The last callback, after stop() or after an error that a retry would repeat. No handler runs any more.
+    Function<void(RunId)> on_lost;       // the claim has ended or timed out while the handler runs
+    // The last callback, after stop() or after an error (client::Resumption). Only abandoned handlers still run.
     Function<void(Result<>)> on_end;
     AskRule rule = nullptr;
     Task on_start = nullptr;  // runs once, when the worker has read its own registration
+    // If set, the worker ends without the handlers that hang, and calls this function first. A handler that hangs also
+    // stops such a worker, with Timeout, once the other handlers have returned.
+    Task on_abandon = nullptr;
   };
 
   // `session` must outlive the worker.
@@ -91,8 +100,12 @@ class Worker {
     std::string data{};
     bool running = false;      // the handler has not returned
     bool interrupted = false;  // by stop()
-    bool overdue = false;      // the handler ignores the end of its claim
-    enum class Phase : uint8_t { Claimed, Ending, Ended } phase = Phase::Claimed;  // Ending: a write has no answer
+    bool stuck = false;
+    bool is_reported = false;  // as hanging
+    // Deferred: the attempt has failed with `error`, but the write waits. Ending: a write has no answer.
+    enum class Phase : uint8_t { Claimed, Deferred, Ending, Ended } phase = Phase::Claimed;
+    std::string error{};
+    Instant started{};
     env::TimerId timer = 0;
   };
   struct Member {
@@ -100,6 +113,13 @@ class Worker {
     Revision modified = 0;
     int64_t capacity = 0;
     std::optional<ClockReading> clock;
+    int64_t stuck = 0;
+    bool stopping = false;
+  };
+  // A series of requests that have failed for lack of access, each one soon after the other.
+  struct Refusals {
+    Instant first{};
+    Instant last{};
   };
 
   // ---- The registration
@@ -111,14 +131,28 @@ class Worker {
   void on_lease_lost();
   void reconcile();
   void check_place();
+  // Deletes the registration, and registers again as the youngest worker.
+  void enter_again();
+  // Ends the worker, unless the client waits after the error. The caller repeats its request.
+  void on_error(const Error& error);
   // The record that the registration should have now.
   WorkerRecord wanted_record() const;
-  // Whether the registration shows the capacity and the clock of this worker.
+  // Whether the registration shows the state and the clock of this worker.
   bool is_published(const Member& own) const;
   // Writes wanted_record() unless the registration is up to date.
   void publish();
   const Member* own_member() const;
-  int64_t wanted_capacity() const { return stopping_ ? 0 : options_.record.capacity - overdue_; }
+  // The number of handlers that may run beside the stuck ones.
+  int64_t places() const;
+  int64_t wanted_capacity() const;
+
+  // ---- The end
+  client::Life life() const { return was_registered_ ? client::Life::Running : client::Life::Starting; }
+  bool waits_after(const Error& error) const { return api_.resumption().waits(error, life()); }
+  // Takes the assignments off the lease, so that the end of the registration does not count as a crash.
+  void detach_assignments();
+  // Ends all claims, and stops waiting for the handlers.
+  void abandon();
   void abort(const Error& error);
   void wind_down();
   void sweep();
@@ -131,9 +165,18 @@ class Worker {
   void start_handlers();
   Attempt* find_claimed(RunId id);
   void set_timer(Attempt& attempt, Duration delay, Task task);
+  void time_out(RunId id);
+  // Whether a further failure may wait for a stop. Counts that wait.
+  bool take_deferral();
+  // Writes the failure of an attempt in the phase Deferred.
+  void end_deferred(RunId id);
   void end_with(RunId id, const Record& record);
   void commit(RunId id, const std::shared_ptr<const Write>& write);
   void advance(RunId id, Attempt::Phase phase);
+
+  // ---- Stuck handlers
+  // Reports the handlers that hang, and finds the moment to abandon them. Repeats itself while a handler is stuck.
+  void review_stuck();
 
   client::Cache follow(const std::string& prefix, void (Worker::*on_change)(const client::TableChange&));
   void later(Task task);
@@ -154,6 +197,7 @@ class Worker {
   std::set<std::pair<Revision, std::string>> ages_;  // of members_
   QueueClock clock_;                                 // of members_ except this worker
   std::unique_ptr<Leader> leader_;
+  std::optional<Refusals> refusals_;
 
   std::map<RunId, Attempt> attempts_;    // until the claim has ended and the handler has returned
   std::map<std::string, RunId> by_key_;  // the claims that have not ended
@@ -161,8 +205,12 @@ class Worker {
   std::deque<RunId> unread_;  // need their data
   std::deque<RunId> ready_;   // need a handler
   bool reading_ = false;
-  int64_t running_ = 0;  // overdue_ <= running_ <= capacity
-  int64_t overdue_ = 0;
+  int64_t running_ = 0;  // stuck_ <= running_ <= capacity + spares
+  int64_t stuck_ = 0;
+  bool drains_ = false;  // takes no tasks, so that only hanging handlers remain
+  bool has_abandoned_ = false;
+  Instant deferrals_paid_;  // see take_deferral()
+  env::Timer review_timer_;
 
   bool stopping_ = false;
   // The steps of a worker that stops. After Swept, the worker knows all of its assignments and gets no more.

@@ -98,6 +98,7 @@ void WorkerPool::begin_round(Instant now) {
 const std::string* WorkerPool::select(const Demand& demand) {
   if (!demand.worker.empty()) return select_bound(demand);
   const bool runs_alone = has_crashed(demand.lost_on);
+  const bool is_share_used = runs_alone && !may_isolate(demand);
   const WorkerHealth best = best_health(demand);
 
   // Among workers of equal preference the first one wins, which has the most room.
@@ -107,6 +108,7 @@ const std::string* WorkerPool::select(const Demand& demand) {
     const auto candidate = members_.find(id);
     const Member& member = candidate->second;
     if (!admits(member, demand, best) || draining_.contains(id) || (runs_alone && !member.tasks.empty())) continue;
+    if (is_share_used && member.has_several_places()) continue;
     const Preference preference{health_of(member, demand), member.record->name == demand.failed_on};
     if (selected != members_.end() && preference >= selected_preference) continue;
     selected = candidate;
@@ -114,7 +116,7 @@ const std::string* WorkerPool::select(const Demand& demand) {
     if (preference == Preference{.health = best}) break;
   }
   if (selected == members_.end()) {
-    if (runs_alone) drain_one(demand, best);
+    if (runs_alone && !is_share_used) drain_one(demand, best);
     return nullptr;
   }
 
@@ -130,7 +132,9 @@ const std::string* WorkerPool::select_bound(const Demand& demand) {
   const auto bound = members_.find(demand.worker);
   CHECK(bound != members_.end(), "a lane has outlived its worker");
   const auto& [id, member] = *bound;
-  if (has_crashed(demand.lost_on) && !member.tasks.empty()) draining_.insert(id);
+  const bool runs_alone = has_crashed(demand.lost_on);
+  if (runs_alone && member.has_several_places() && !may_isolate(demand)) return nullptr;
+  if (runs_alone && !member.tasks.empty()) draining_.insert(id);
   return member.room() > 0 && !draining_.contains(id) ? &id : nullptr;
 }
 
@@ -150,6 +154,19 @@ bool WorkerPool::admits(const Member& member, const Demand& demand, WorkerHealth
   if (health == best) return true;
   if (health == WorkerHealth::Failing && member.rests_until > now_) return false;
   return health <= demand.tolerated;
+}
+
+// One crash can leave more tasks than there are workers. These tasks get half of the workers at most, so that the queue
+// continues on the others. They always get one worker, so that they do not starve.
+bool WorkerPool::may_isolate(const Demand& demand) const {
+  size_t fitting = 0;
+  size_t isolated = 0;
+  for (const auto& [id, member] : members_) {
+    if (!member.takes_tasks() || !fits(*member.record, demand.tags)) continue;
+    ++fitting;
+    if (member.has_several_places() && (!member.lone_task.empty() || draining_.contains(id))) ++isolated;
+  }
+  return isolated < std::max<size_t>(fitting / 2, 1);
 }
 
 // The worker with the fewest tasks is selected again in later rounds, because it gets no new tasks.

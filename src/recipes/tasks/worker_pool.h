@@ -50,6 +50,8 @@ class WorkerPool {
     Instant rests_until;  // while the worker is failing
 
     bool takes_tasks() const { return record && record->capacity > 0; }
+    // A task that runs alone wastes no place of a worker that has only one.
+    bool has_several_places() const { return record && record->capacity > 1; }
     int64_t room() const { return record && lone_task.empty() ? record->capacity - std::ssize(tasks) : 0; }
   };
   using Members = std::map<std::string, Member, std::less<>>;
@@ -90,6 +92,8 @@ class WorkerPool {
   WorkerHealth best_health(const Demand& demand) const;
   // Whether the member may get the task once it has room. `best` is the result of best_health().
   bool admits(const Member& member, const Demand& demand, WorkerHealth best) const;
+  // Whether the tasks that run alone may take one more of the workers with the tags of `demand`.
+  bool may_isolate(const Demand& demand) const;
   // Keeps later tasks of the round from one worker, so that the worker becomes idle for a task that runs alone.
   void drain_one(const Demand& demand, WorkerHealth best);
 

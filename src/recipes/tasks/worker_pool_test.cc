@@ -112,6 +112,31 @@ TEST_F(TaskQueueTest, TasksOfACrashAreRetriedAloneUnderAnOwnRule) {
   ASSERT_TRUE(reaches("b", Running));
 }
 
+TEST_F(TaskQueueTest, TasksOfACrashTakeAtMostHalfOfTheWorkersWithTheirTags) {
+  TestWorker& first = add_worker(8, {"t"});
+  for (int i = 0; i < 8; ++i) submit({std::to_string(i), "", {.tags = {"t"}}});
+  run();
+  for (int i = 0; i < 10; ++i) add_worker(8, i < 5 ? Ids{"t"} : Ids{});
+  crash(first);
+  run(seconds(5));
+  for (int i = 0; i < 8; ++i) EXPECT_EQ(record(std::to_string(i)).state, i < 2 ? Running : Waiting);
+  for (int i = 0; i < 24; ++i) submit({"new" + std::to_string(i), "", {.tags = {"t"}}});
+  ASSERT_TRUE(reaches("new23", Running));
+
+  workers_[1].outcome = Outcome();
+  workers_[1].finish("0");
+  EXPECT_TRUE(reaches("7", Done));
+}
+
+TEST_F(TaskQueueTest, TasksOfACrashUseAllWorkersWithOnePlace) {
+  TestWorker& first = add_worker(3);
+  for (const char* id : {"a", "b", "c"}) submit({id});
+  run();
+  for (const int capacity : {4, 1, 1}) add_worker(capacity);
+  crash(first);
+  EXPECT_TRUE(reaches("c", Running));
+}
+
 TEST_F(TaskQueueTest, TasksOfALostSessionAreRetriedTogether) {
   TestWorker& worker = add_worker(4);
   for (const char* id : {"a", "b"}) submit({id});

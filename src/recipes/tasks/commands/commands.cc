@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "program/cli/keep_trying.h"
 #include "program/cli/subcommand.h"
 #include "recipes/tasks/commands/actions.h"
 #include "recipes/tasks/records.h"
@@ -23,7 +24,7 @@ A task may run more than once, and ends exactly once. The exit code is 4 if a de
 )";
 
 constexpr std::string_view kTaskWorkHelp = R"(Examples:
-  witan task work /tasks/mail --capacity 4 -- ./send-mail
+  witan task work /tasks/mail --capacity 4 --keep-trying -- ./send-mail
       runs ./send-mail for each task, four at a time, until a signal ends the worker
   witan task work /tasks/mail --no-retry-on 65 -- ./send-mail
       a task fails at once if ./send-mail exits with 65
@@ -153,7 +154,8 @@ Subcommand task_work_command() {
                          {"--no-retry-on", TaskKind::Texts,
                           "exit codes that fail a task without further attempts, such as 64,65", "CODES"},
                          {"--grace", TaskKind::Duration,
-                          "time for which running tasks may continue after a signal (default 0s)", "DURATION"}},
+                          "time for which running tasks may continue after a signal (default 0s)", "DURATION"},
+                         kKeepTrying},
           .program = Subcommand::Program::Required,
           .run = work_on_tasks};
 }
@@ -206,14 +208,14 @@ Subcommand task_purge_command() {
 }  // namespace
 
 CommandFamily task_commands() {
-  Subcommand wait{
-      .name = "wait",
-      .summary = "Wait until all tasks of a queue have ended, or print the result of one.",
-      .help = kTaskWaitHelp,
-      .parameters = {kTaskQueue,
-                     {"ID", TaskKind::Name, "the task (default: all)"},
-                     {"--wait", TaskKind::Duration, "longest time to wait (default: no limit)", "DURATION"}},
-      .run = wait_for_tasks};
+  Subcommand wait{.name = "wait",
+                  .summary = "Wait until all tasks of a queue have ended, or print the result of one.",
+                  .help = kTaskWaitHelp,
+                  .parameters = {kTaskQueue,
+                                 {"ID", TaskKind::Name, "the task (default: all)"},
+                                 {"--wait", TaskKind::Duration, "longest time to wait (default: no limit)", "DURATION"},
+                                 kKeepTrying},
+                  .run = wait_for_tasks};
   Subcommand list{.name = "list",
                   .summary = "Print the tasks or the workers of a queue.",
                   .help = kTaskListHelp,

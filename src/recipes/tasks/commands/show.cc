@@ -17,6 +17,7 @@
 #include "foundation/wire/json.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
+#include "program/cli/keep_trying.h"
 #include "program/cli/key_text.h"
 #include "program/cli/terminal.h"
 #include "recipes/tasks/commands/actions.h"
@@ -54,10 +55,13 @@ int fail_task_wait() {
   return kNotObtained;
 }
 
-int wait_for_one_task(const TaskQueue& queue, const ClientCommand& command, const std::string& id, Duration limit) {
+int wait_for_one_task(const Client& client, const TaskQueue& queue, const ClientCommand& command, const std::string& id,
+                      Duration limit) {
   Result<TaskInfo> task = queue.get(id);
   if (task && is_unfinished(*task)) {
     print_error(fmt::format("The task {} is {}.", id, task_state_name(task->state)));
+    task = queue.wait(id, limit);
+  } else if (!task && starts_despite(client, task.error())) {
     task = queue.wait(id, limit);
   }
   if (!task && task.error().code == Code::Timeout) return fail_task_wait();
@@ -177,8 +181,8 @@ int list_tasks(const Client& client, const ClientCommand& command, const Argumen
 int wait_for_tasks(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const TaskQueue queue(client, arguments.text("QUEUE"));
   const Duration limit = Wait(arguments.duration("--wait", Duration::max())).limit();
-  if (arguments.has("ID")) return wait_for_one_task(queue, command, arguments.text("ID"), limit);
-  if (const Result<> found = find_server(client); !found) {
+  if (arguments.has("ID")) return wait_for_one_task(client, queue, command, arguments.text("ID"), limit);
+  if (const Result<> found = check_start(client); !found) {
     return fail_reading(command, "follow the tasks", found.error());
   }
   return wait_for_all_tasks(queue, command, limit);

@@ -13,10 +13,12 @@
 #include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
+#include "foundation/os/boot_time.h"
 #include "foundation/os/pause.h"
 #include "foundation/os/programs/job.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
+#include "program/cli/keep_trying.h"
 #include "program/cli/key_text.h"
 #include "program/cli/terminal.h"
 #include "program/cli/until_signal.h"
@@ -29,6 +31,9 @@ namespace {
 
 // A supervisor that signals all processes of a worker reaches the last one within this time.
 constexpr Duration kSignalSpread = seconds(2);
+// A wrapper, such as sudo, passes on a signal that the supervisor has also sent to the worker. SignalQueue drops only
+// the repetitions of one sender.
+constexpr Duration kSignalEcho = seconds(1);
 
 // The exit codes of --no-retry-on. Error: Invalid.
 Result<std::set<int>> final_exit_codes(const Arguments& arguments) {
@@ -139,7 +144,7 @@ int work_on_tasks(const Client& client, const ClientCommand& command, const Argu
     return fail_usage(final_codes.error().message);
   }
   if (const Result<> found = os::find_program(arguments.program[0]); !found) return fail_program(found.error());
-  if (const Result<> found = find_server(client); !found) return fail_reading(command, task, found.error());
+  if (const Result<> found = check_start(client); !found) return fail_reading(command, task, found.error());
   const Session session(client, arguments.duration("--ttl", seconds(10)));
   const WorkOptions options{.capacity = static_cast<int>(arguments.number("--capacity", 1)),
                             .tags = arguments.all("--tag"),
@@ -150,7 +155,12 @@ int work_on_tasks(const Client& client, const ClientCommand& command, const Argu
 
   const auto handler = [&](TaskAttempt& attempt) { return program.run(attempt); };
   const auto work = [&] { return TaskQueue(session, name).work(program.stop.get_token(), handler, options); };
-  const Result<> result = run_with_signals(signals, work, [&](int /*signal*/) {
+  int last_signal = 0;
+  Instant last_signal_at;
+  const Result<> result = run_with_signals(signals, work, [&](int signal) {
+    if (signal == last_signal && os::boot_now() - last_signal_at < kSignalEcho) return;
+    last_signal = signal;
+    last_signal_at = os::boot_now();
     const bool is_first_stop = program.stop.request_stop();
     if (!is_first_stop) {
       program.hurry.request_stop();

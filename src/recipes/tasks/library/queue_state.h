@@ -13,6 +13,13 @@
 
 namespace witan::library {
 
+// The settings of TaskQueue::work() that are not in WorkOptions, whose layout is fixed. The functions may be null.
+struct WorkSettings {
+  std::shared_ptr<const std::function<void()>> on_start;
+  std::shared_ptr<const std::function<void(const Result<>&)>> on_hang;
+  int spare_threads = 0;
+};
+
 class TaskQueueState {
  public:
   TaskQueueState(const std::shared_ptr<Engine>& the_engine, std::shared_ptr<SessionState> the_session,
@@ -26,7 +33,7 @@ class TaskQueueState {
   const std::shared_ptr<SessionState> session;  // null: the queue was made from a Client
   const tasks::Keys keys;
   OnLoop<tasks::Producer> producer;
-  std::shared_ptr<const std::function<void()>> on_start;  // may be null; set before the state is shared
+  WorkSettings work;  // set before the state is shared
 };
 
 using SharedTaskQueue = std::shared_ptr<TaskQueueState>;

@@ -100,7 +100,8 @@ struct TaskCrew {
   size_t idle = 0;      // threads that wait for for_handlers
   bool waking = false;  // one of them was notified and has not run yet
   std::optional<Question> question;
-  std::optional<Result<>> result;  // ends all threads
+  std::optional<Result<>> result;           // ends all threads
+  std::atomic<bool> has_abandoned = false;  // set before `result`
 
   // Used on the loop only
   std::unique_ptr<tasks::Worker> worker;
@@ -111,7 +112,7 @@ struct TaskCrew {
 class TaskWork {
  public:
   TaskWork(std::shared_ptr<SessionState> session, const TaskQueueState& queue, const TaskHandler& handler)
-      : session_(std::move(session)), keys_(queue.keys), on_start_(queue.on_start), handler_(handler) {}
+      : session_(std::move(session)), keys_(queue.keys), settings_(queue.work), handler_(handler) {}
   // The worker is destroyed before the session, because the loop runs its tasks in order.
   ~TaskWork() {
     end(*crew_, {});
@@ -122,7 +123,7 @@ class TaskWork {
   TaskWork& operator=(const TaskWork&) = delete;
 
   Result<> run(const std::stop_token& stop, tasks::WorkerOptions options, const TaskRule& rule) {
-    TRY(start_threads(options.record.capacity));
+    TRY(start_threads(options.record.capacity + options.spares));
     session_->run([this, crew = crew_, options = std::move(options), asks = rule != nullptr](client::Session& held) {
       crew->worker = std::make_unique<tasks::Worker>(held, keys_, options, handlers(asks));
     });
@@ -135,7 +136,9 @@ class TaskWork {
         choices ? answer(*std::move(choices)) : worker.stop();
       });
     }
-    return ruling ? *crew_->result : ruling;
+    Result<> result = ruling ? *crew_->result : ruling;
+    if (crew_->has_abandoned) (*settings_.on_hang)(result);
+    return result;
   }
 
  private:
@@ -172,8 +175,9 @@ class TaskWork {
         .on_interrupt = [&crew, &stops](auto id) { stops.add(0, crew.holdings.at(id)->stop); },
         .on_lost = [&crew](auto id) { crew.holdings.at(id)->release(); },
         .on_end = [&crew](Result<> result) { end(crew, std::move(result)); }};
-    if (on_start_ != nullptr) {
-      made.on_start = [this] { session_->engine().call_back([notice = on_start_] { (*notice)(); }); };
+    if (settings_.on_hang != nullptr) made.on_abandon = [&crew] { crew.has_abandoned = true; };
+    if (settings_.on_start != nullptr) {
+      made.on_start = [this] { session_->engine().call_back([notice = settings_.on_start] { (*notice)(); }); };
     }
     if (!asks) return made;
     made.rule = [&crew](tasks::Offer offer, Function<void(std::vector<tasks::Choice>)> answer) {
@@ -213,6 +217,7 @@ class TaskWork {
       TaskAttempt attempt = TaskRun::attempt(holding, run);
       tasks::Outcome outcome = run_task_handler(handler_, attempt, *run);
       if (const milliseconds pause = run->retry_pause; pause >= milliseconds(0)) outcome.pause = pause;
+      outcome.may_precede_stop = !outcome.pause && !run->completes_itself;
       tell([&crew = *crew_, id = run->id, outcome = std::move(outcome)](tasks::Worker& worker) mutable {
         worker.finish(id, std::move(outcome));
         crew.holdings.extract(id).mapped()->release();
@@ -243,11 +248,18 @@ class TaskWork {
 
   const std::shared_ptr<SessionState> session_;
   const tasks::Keys& keys_;
-  const std::shared_ptr<const std::function<void()>> on_start_;  // may be null
+  const WorkSettings settings_;
   const TaskHandler& handler_;
   const std::shared_ptr<TaskCrew> crew_ = std::make_shared<TaskCrew>();
   std::vector<std::thread> threads_;
 };
+
+// Returns a state whose settings can still be changed.
+SharedTaskQueue copy_task_queue(const TaskQueueState& queue) {
+  auto copy = std::make_shared<TaskQueueState>(queue.engine, queue.session, queue.keys);
+  copy->work = queue.work;
+  return copy;
+}
 
 }  // namespace
 }  // namespace library
@@ -279,8 +291,22 @@ void TaskAttempt::set_retry_pause(std::chrono::nanoseconds pause) const {
 
 TaskQueue TaskQueue::with_start_notice(std::function<void()> on_start) const {
   TaskQueue queue = *this;
-  queue.state_ = std::make_shared<library::TaskQueueState>(state_->engine, state_->session, state_->keys);
-  if (on_start) queue.state_->on_start = state_->engine->adopt(std::move(on_start));
+  queue.state_ = library::copy_task_queue(*state_);
+  queue.state_->work.on_start = on_start ? state_->engine->adopt(std::move(on_start)) : nullptr;
+  return queue;
+}
+
+TaskQueue TaskQueue::with_spare_threads(int count) const {
+  TaskQueue queue = *this;
+  queue.state_ = library::copy_task_queue(*state_);
+  queue.state_->work.spare_threads = count;
+  return queue;
+}
+
+TaskQueue TaskQueue::with_hang_handler(std::function<void(const Result<>&)> on_hang) const {
+  TaskQueue queue = *this;
+  queue.state_ = library::copy_task_queue(*state_);
+  queue.state_->work.on_hang = on_hang ? state_->engine->adopt(std::move(on_hang)) : nullptr;
   return queue;
 }
 
@@ -293,8 +319,13 @@ Result<> TaskQueue::work(const std::stop_token& stop, const TaskHandler& handler
                                           .capacity = options.capacity > 0 ? options.capacity : -1},
                                .grace = Wait(options.grace).limit(),
                                .timeout = state_->engine->timeout(),
-                               .find_zone = library::find_system_zone};
+                               .find_zone = library::find_system_zone,
+                               .spares = state_->work.spare_threads};
   TRY(tasks::check(checked.record));
+  if (checked.spares < 0 || checked.spares > tasks::kMaxCapacity) {
+    return fail(Code::Invalid,
+                fmt::format("the spare threads of a worker must be between 0 and {}", tasks::kMaxCapacity));
+  }
   if (stop.stop_requested()) return {};
   auto session = state_->session;
   if (session == nullptr) session = std::make_shared<library::SessionState>(state_->engine, kDefaultTtl);

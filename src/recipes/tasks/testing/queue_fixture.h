@@ -29,14 +29,16 @@ inline constexpr milliseconds kYear = std::chrono::days(365);
 
 // A process with a worker whose handlers return when the test says so.
 struct TestWorker {
-  TestWorker(env::testing::TestLoop& loop, client::FakeEtcd& etcd, const WorkerOptions& options, AskRule rule)
+  TestWorker(env::testing::TestLoop& loop, client::FakeEtcd& etcd, const WorkerOptions& options, AskRule rule,
+             bool abandons = false)
       : process(loop, etcd, options.random), session(process.api, {.ttl = seconds(5)}),
         worker(session, kKeys, options,
                {.on_run = [this](auto id, const Claim& claim, const std::string& bytes) { run(id, claim, bytes); },
                 .on_interrupt = [this](auto) { ++interrupted; },
                 .on_lost = [this](auto) { ++lost; },
                 .on_end = [this](Result<> result) { end = std::move(result); },
-                .rule = std::move(rule)}) {}
+                .rule = std::move(rule),
+                .on_abandon = abandons ? Task([this] { has_abandoned = true; }) : Task()}) {}
 
   void run(Worker::RunId id, const Claim& claim, const std::string& bytes) {
     started.push_back(claim.id);
@@ -53,6 +55,7 @@ struct TestWorker {
   std::string data;
   int interrupted = 0;
   int lost = 0;
+  bool has_abandoned = false;
   std::optional<Result<>> end;
   client::TestClient process;
   client::Session session;

@@ -1,0 +1,135 @@
+"""Workers outlast functions that hang, and the signals of a deploy."""
+
+import asyncio
+import contextlib
+import functools
+import gc
+import json
+import os
+import signal
+import subprocess
+import sys
+import threading
+import weakref
+
+import pytest
+
+import harness
+import witan
+from waiting import eventually, wait_for
+
+JOBS = """
+import os, pathlib, subprocess, time, witan
+queue = witan.{kind}({endpoint!r}).queue({name!r})
+os.chdir("..")
+@queue.task
+def child(name):
+    subprocess.run(["sh", "-c", f"echo $$ > {{name}}; echo running; exec sleep 600"], check=True)
+@queue.task
+def own_error():
+    assert subprocess.call("echo running; exec sleep 600", shell=True) == 0
+@queue.task
+{prefix}def waits():
+    os.write(1, b"running\\n")
+    while not os.path.exists("go"):
+        time.sleep(0.05)
+@queue.task
+def process():
+    return os.getpid()
+"""
+
+
+@pytest.fixture
+def start(witan_server, client, tmp_path):
+    """Returns a queue and its worker, which has a process group of its own."""
+
+    def end_group(worker):
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(worker.process.pid, signal.SIGKILL)
+
+    def start(name, *flags, kind="Client"):
+        folder, prefix = tmp_path / name, "async " * (kind == "AsyncClient")
+        folder.mkdir()
+        code = JOBS.format(kind=kind, endpoint=witan_server.endpoint, name=name, prefix=prefix)
+        (folder / "jobs.py").write_text(code)
+        popen = functools.partial(subprocess.Popen, cwd=folder, start_new_session=True)
+        words = [sys.executable, "-m", "witan", "worker", "jobs:queue", *flags]
+        worker = stack.enter_context(harness.RunningProcess(words, popen=popen))
+        stack.callback(end_group, worker)
+        return client.queue(name), worker
+
+    with contextlib.ExitStack() as stack:
+        yield start
+
+
+def call(queue, function, *args, **options):
+    return queue.submit(json.dumps({"function": f"jobs.{function}", "args": args}), max_attempts=1, **options)
+
+
+def states(queue):
+    return [(task.state, task.attempts) for task in queue.list().tasks]
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
+def test_signals_for_all_processes_spend_no_attempt(start, tmp_path, number):
+    queue, worker = start("q")
+    call(queue, "child", "pid"), call(queue, "own_error"), call(queue, "waits")
+    wait_for(worker, "running", 3)
+    child = int((tmp_path / "pid").read_text())
+    os.kill(child, number)
+    eventually(lambda: not os.path.exists(f"/proc/{child}"))
+    os.killpg(worker.process.pid, number)
+    wait_for(worker, "AssertionError")
+    worker.process.send_signal(number)  # as a wrapper does
+    (tmp_path / "go").touch()
+    assert worker.wait(60) == 0
+    assert states(queue) == [("waiting", 0), ("waiting", 0), ("done", 1)]
+
+
+def test_hanging_calls_end_with_a_new_process_or_after_the_grace(start, tmp_path):
+    plain, blocked_loop = start("plain", "--capacity=1"), start("loop", "--capacity=1", kind="AsyncClient")
+    deployed, old = start("deployed", "--grace=0")
+    call(plain[0], "child", "hung", timeout=1), call(blocked_loop[0], "waits", timeout=1)
+    call(deployed, "child", "stopped")
+    wait_for(old, "running")
+    old.process.terminate()
+    for queue, worker in (plain, blocked_loop):
+        assert int(queue.wait(call(queue, "process"), 60).result) == worker.process.pid
+        wait_for(worker, "replacing the process")
+        worker.process.terminate()
+        assert worker.wait(60) == 0 and states(queue) == [("failed", 1), ("done", 1)]
+    assert old.wait(60) == 0 and states(deployed) == [("waiting", 0)]
+    for name in ("hung", "stopped"):
+        assert not os.path.exists(f"/proc/{int((tmp_path / name).read_text())}")
+
+
+def test_spare_thread_replaces_a_function_that_hangs(client):
+    queue, end = client.queue("/q"), threading.Event()
+    hangs = queue.task(name="hangs", timeout=0.01, max_attempts=1)(lambda: end.wait(60))
+    frees = queue.task(name="frees")(end.set)
+    with queue.function_worker(spare_threads=1):
+        hangs.submit()
+        assert frees.submit().result(30) is None
+    with pytest.raises(witan.InvalidError, match="spare threads"):
+        queue.function_worker(spare_threads=-1).run()
+
+
+def test_failed_plain_function_of_an_async_queue_drops_its_locals(own, caplog, request):
+    caplog.set_level("CRITICAL", "witan")  # a captured record keeps its traceback
+    gc.disable()
+    request.addfinalizer(gc.enable)
+    queue, locals_alive = own.queue("/q"), weakref.WeakSet()
+
+    @queue.task(name="fails", max_attempts=1)
+    def fails(is_stop):
+        local = threading.Event()
+        locals_alive.add(local)
+        raise StopIteration if is_stop else KeyError
+
+    async def work():
+        async with queue.function_worker():
+            for text in ("StopIteration", "KeyError"):
+                assert text in (await queue.wait(await fails.submit(text == "StopIteration"), 60)).error
+
+    asyncio.run(work())
+    eventually(lambda: not locals_alive)
