@@ -15,6 +15,12 @@ def ends_quietly(process, code=0):
     return output
 
 
+def with_package(machine):
+    """Lets the programs of the machine import the package under test."""
+    machine.variables |= {name: value for name, value in os.environ.items() if name.startswith(("PYTHON", "WITAN_BIN"))}
+    return machine
+
+
 @contextlib.contextmanager
 def application_of(page, folder):
     """Yields a machine of a new recommended cluster with the grant of a page, and a client of the operator.
@@ -23,8 +29,7 @@ def application_of(page, folder):
     """
     with machines.network_in(folder) as network:
         cluster = Recommended(network)
-        app = page.application(cluster)
-        app.variables |= {name: value for name, value in os.environ.items() if name.startswith(("PYTHON", "WITAN_BIN"))}
+        app = with_package(page.application(cluster))
         for file, code in re.findall(r"```python\n# (\S+)\n(.*?)```", page.text, re.S):
             (app.folder / file).write_text(code)
         with cluster.operator.inside(), witan.Client.from_context(cluster.operator.context) as operator:

@@ -11,7 +11,7 @@ import weakref
 from collections.abc import Awaitable, Callable
 from typing import Any, NamedTuple, TypeAlias, TypeVar
 
-from witan import _native, errors
+from witan import _log, _native, errors
 from witan._bells import LoopBell
 from witan._codec import Data, decode
 from witan._modes import Async, Blocking, complete
@@ -21,7 +21,7 @@ Returns: TypeAlias = T | Awaitable[T]
 # Converts the arguments of the library, calls the user's function, and converts its result.
 Adapter = Callable[..., Awaitable[object]]
 
-log = logging.getLogger("witan")
+log = _log.log
 _REPORTED_FRAMES = 5  # the innermost ones, because the cluster stores about a kilobyte of an error
 
 

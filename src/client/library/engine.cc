@@ -9,6 +9,7 @@
 
 #include "client/library/engines.h"
 #include "client/library/signals_blocked.h"
+#include "foundation/os/fork_delay.h"
 #include "foundation/os/machine.h"
 #include "witan/wait.h"
 
@@ -29,6 +30,7 @@ void reserve_standard_descriptors() {
 }  // namespace
 
 std::shared_ptr<Engine> Engine::start(const std::string& endpoints, const ClientOptions& options) {
+  os::ForkDelay::enable();
   reserve_standard_descriptors();
   const SignalsBlocked blocked;
   return share(std::make_unique<Engine>(parse_client_config(endpoints, options), Wait(options.timeout).limit()));
@@ -58,10 +60,12 @@ Engine::Engine(Result<ClientConfig> config, Duration timeout) : process_(::getpi
 }
 
 Result<> Engine::start_threads() {
+  const os::ForkDelay delay;  // for the static variables of Asio
   try {
     callbacks_ = std::make_shared<os::LoopThread>("witan-callbacks");
     stops_.start();
     loop_.emplace("witan-client");
+    os::delay_forks_during_turns(loop_->loop());
     return {};
   } catch (const std::exception& error) {
     return fail(Code::Exhausted, fmt::format("the client has no file descriptors or threads ({}): raise the limits of "

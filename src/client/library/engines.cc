@@ -14,6 +14,7 @@
 
 #include "client/library/engine.h"
 #include "client/library/signals_blocked.h"
+#include "foundation/os/fork_delay.h"
 #include "witan/exit.h"
 
 namespace witan::library {
@@ -67,6 +68,7 @@ void before_older_globals() { Engines::of_this_process().on_exit(Engines::Which:
 [[gnu::destructor]] void after_all_globals() { Engines::of_this_process().on_exit(Engines::Which::All); }
 
 Engines::Position Engines::add(Engine* engine) {
+  const os::ForkDelay delay;  // for atexit()
   const std::lock_guard lock(mutex_);
   const bool first_with_tls = engine->uses_tls() && !std::exchange(has_tls_hook_, true);
   if (first_with_tls || !has_hooks_) std::atexit(before_older_globals);

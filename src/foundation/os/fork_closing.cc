@@ -7,6 +7,8 @@
 
 #include <map>
 
+#include "foundation/os/fork_delay.h"
+
 namespace witan::os {
 namespace {
 
@@ -49,6 +51,8 @@ ParentSockets& parent_sockets() {
     parent_sockets().mutex.unlock();
   };
   ::pthread_atfork([] { parent_sockets().mutex.lock(); }, [] { parent_sockets().mutex.unlock(); }, in_child);
+  // Before a fork, the later handler runs first. A thread with a ForkDelay may still need the mutex.
+  ::pthread_atfork(ForkDelay::before_fork, ForkDelay::after_fork_in_parent, ForkDelay::after_fork_in_child);
 }
 
 }  // namespace

@@ -16,6 +16,7 @@
 
 #include "foundation/os/descriptor.h"
 #include "foundation/os/fork_closing.h"
+#include "foundation/os/fork_delay.h"
 #include "foundation/os/loop_impl.h"
 #include "foundation/os/resources.h"
 #include "foundation/os/stream.h"
@@ -180,6 +181,7 @@ Result<tcp::endpoint> endpoint_of(const env::Address& address, asio::io_context&
   error_code error;
   const auto literal = asio::ip::make_address(address.host, error);
   if (!error) return tcp::endpoint(literal, address.port);
+  const ForkDelay delay;
   const auto results =
       tcp::resolver(context).resolve(address.host, std::to_string(address.port), tcp::resolver::numeric_service, error);
   if (error || results.empty()) {

@@ -5,6 +5,7 @@
 #include <chrono>
 
 #include "foundation/base/check.h"
+#include "foundation/os/fork_delay.h"
 #include "foundation/os/loop_impl.h"
 
 namespace witan::os {
@@ -182,6 +183,8 @@ void Loop::cancel(env::TimerId id) {
 }
 
 const std::string& Loop::name() const { return impl_->name; }
+
+void delay_forks_during_turns(Loop& loop) { loop.impl().delays_forks = true; }
 
 LoopThread::LoopThread(std::string name) : loop_(std::move(name)) {
   thread_ = std::thread([this] {

@@ -17,6 +17,7 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 
+#include "foundation/os/fork_delay.h"
 #include "foundation/os/loop.h"
 #include "foundation/os/thread_pool.h"
 
@@ -50,7 +51,7 @@ struct Loop::Impl {
   // Marks one turn. Every callback from Asio begins with a Turn.
   class Turn {
    public:
-    explicit Turn(Impl& loop) : loop_(loop) {
+    explicit Turn(Impl& loop) : loop_(loop), delay_(loop.delays_forks) {
       ThreadPool::before_short_work();
       loop_.in_turn = true;
     }
@@ -60,6 +61,7 @@ struct Loop::Impl {
 
    private:
     Impl& loop_;
+    const ForkDelay delay_;
   };
 
   struct Added {
@@ -111,6 +113,7 @@ struct Loop::Impl {
   StreamId last_stream = 0;
   std::vector<StreamId> dirty;      // waiting for on_turn_end
   std::vector<StreamId> finishing;  // used by end_turn only, swapped with dirty
+  bool delays_forks = false;        // constant from the first post on
   bool in_turn = false;
   bool extra_turn = false;  // an extra turn is already posted
 

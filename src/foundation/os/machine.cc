@@ -19,6 +19,7 @@
 #include <utility>
 
 #include "foundation/base/check.h"
+#include "foundation/os/fork_delay.h"
 
 namespace witan::os {
 
@@ -136,6 +137,7 @@ Host describe_host() {
     host.release = names.release;
     host.machine = names.machine;
   }
+  const ForkDelay delay;
   passwd entry{};
   passwd* found = nullptr;
   std::array<char, 16384> text{};

@@ -15,6 +15,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 
+#include "foundation/os/fork_delay.h"
 #include "foundation/os/loop_impl.h"
 #include "foundation/os/network.h"
 #include "foundation/os/resources.h"
@@ -40,6 +41,7 @@ bool is_ours(const std::string& address) { return !try_to_bind(address); }
 }  // namespace
 
 Result<Addresses> look_up_host(const std::string& host) {
+  const ForkDelay delay;
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;

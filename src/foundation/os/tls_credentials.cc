@@ -13,6 +13,7 @@
 #include <openssl/ssl.h>
 
 #include "foundation/base/x509.h"
+#include "foundation/os/fork_delay.h"
 #include "foundation/os/tls_stream.h"
 
 namespace witan::os {
@@ -125,6 +126,7 @@ Result<> TlsCredentials::last_reload() const {
 }
 
 Result<> TlsCredentials::read(const CertificateFiles& files) {
+  const ForkDelay delay;
   const std::lock_guard reloading(reloading_);
   std::string stamps = stamps_of(files);
   Result<std::unique_ptr<const TlsContext>> fresh = TlsContext::with_certificates(files, use_, keys_);

@@ -15,6 +15,7 @@
 
 #include "foundation/base/check.h"
 #include "foundation/env/tls_rejection.h"
+#include "foundation/os/fork_delay.h"
 #include "foundation/os/tls_advice.h"
 #include "foundation/os/tls_rules.h"
 
@@ -207,6 +208,7 @@ TlsContext::TlsContext(std::vector<ClusterKey> keys) : keys_(std::move(keys)), c
 std::unique_ptr<TlsContext> TlsContext::without_certificates(TlsUse use, std::vector<ClusterKey> keys) {
   // The detached threads of a messenger may still close connections while the process exits.
   OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT, nullptr);
+  ForkDelay::note_use_of_openssl();
   std::unique_ptr<TlsContext> context(new TlsContext(SSL_CTX_new(TLS_method()), std::move(keys)));
   SSL_CTX* ssl = context->get();
   CHECK(ssl != nullptr && SSL_CTX_set_min_proto_version(ssl, TLS1_2_VERSION) == 1);
@@ -238,7 +240,10 @@ Result<std::unique_ptr<const TlsContext>> TlsContext::with_certificates(const Ce
   return std::unique_ptr<const TlsContext>(std::move(context));
 }
 
-TlsContext::~TlsContext() { SSL_CTX_free(context_); }
+TlsContext::~TlsContext() {
+  const ForkDelay delay;
+  SSL_CTX_free(context_);
+}
 
 TlsStream::TlsStream(env::Loop& loop, std::unique_ptr<env::Connection> below, Role role)
     : loop_(loop), role_(std::move(role)), below_(std::move(below)), peer_(below_->peer()),
@@ -262,6 +267,7 @@ TlsStream::TlsStream(env::Loop& loop, std::unique_ptr<env::Connection> below, Ro
 
 TlsStream::~TlsStream() {
   if (destroyed_ != nullptr) *destroyed_ = true;
+  const ForkDelay delay;  // a stream may end after its loop
   SSL_free(ssl_);
 }
 

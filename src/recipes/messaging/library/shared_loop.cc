@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "client/library/signals_blocked.h"
+#include "foundation/os/fork_delay.h"
 
 namespace witan::library {
 namespace {
@@ -27,7 +28,9 @@ os::NetworkOptions shared_loop_network() {
 }  // namespace
 
 SharedLoop::SharedLoop(Options options)
-    : options_(std::move(options)), network_(shared_loop_network()), loop_(options_.name) {}
+    : options_(std::move(options)), network_(shared_loop_network()), loop_(options_.name) {
+  os::delay_forks_during_turns(loop_);
+}
 
 void SharedLoop::start(const std::shared_ptr<void>& owner) {
   owner_ = owner;
