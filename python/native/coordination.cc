@@ -1,8 +1,13 @@
 // Locks, semaphores, barriers, elections, counters and groups.
 #include <chrono>
+#include <condition_variable>
 #include <cstddef>
+#include <functional>
+#include <mutex>
 #include <optional>
+#include <stop_token>
 #include <string>
+#include <utility>
 #include "python/native/binding.h"
 #include "witan/barrier.h"
 #include "witan/counter.h"
@@ -19,6 +24,30 @@ namespace {
 std::optional<Error> final_error(const Group& group) {
   const Result<GroupView> view = group.next({}, std::chrono::seconds(0));
   return view || view.error().code == Code::Timeout ? std::nullopt : std::optional(view.error());
+}
+
+// Lets other candidates lead after a failed handler, and keeps a single candidate from flooding the cluster.
+constexpr std::chrono::seconds kPauseAfterFailedLead{1};
+
+// Python shares the leadership instead of borrowing it, because a proclaim() in the pool can outlast the handler.
+Result<> run_candidate(const Election& election, std::string value, const std::stop_token& stop,
+                       const std::function<Result<>(const Handle<Leadership>&)>& lead) {
+  return election.run(std::move(value), stop, [&](Leadership& won) {
+    const Handle<Leadership> leadership = make_handle<Leadership>(std::move(won));
+    const Result<> outcome = lead(leadership);
+    leadership.owned->release();
+    if (outcome) return;
+    std::mutex mutex;
+    std::unique_lock lock(mutex);
+    std::condition_variable_any().wait_for(lock, stop, kPauseAfterFailedLead, [] { return false; });
+  });
+}
+
+// Calls `done` when a server has answered, with or without a leader.
+Watch on_readable(const Election& election, Callback<void> done) {
+  return election.observe([done = std::move(done)](const Result<Leader>& leader) {
+    done(leader || leader.error().code == Code::NotFound ? Result<>() : Result<>(leader.error()));
+  });
 }
 
 }  // namespace
@@ -47,6 +76,8 @@ void bind_coordination(nb::module_& module) {
   Binding<Election>(module, "Election")
       .made_from<Session, std::string>()
       .later("campaign", &Election::campaign)
+      .on_thread("run", run_candidate)
+      .later("on_readable", on_readable)
       .later("observe", &Election::observe);
   Binding<Leadership>(module, "Leadership").as_holding().in_pool("proclaim", &Leadership::proclaim);
   Binding<Counter>(module, "Counter")

@@ -8,6 +8,7 @@
 #include "witan/context.h"
 #include "witan/exit.h"
 #include "witan/session.h"
+#include "witan/troubles.h"
 
 namespace witan::python {
 
@@ -51,6 +52,8 @@ void bind_keys(nb::module_& module) {
       .later("pop", with_callback(pop_key))
       .later("await_releases", with_callback(await_releases))
       .later("watch", watch_keys)
+      .now("keep_trying", keep_trying)
+      .now("may_pass", may_pass)
       .now("transaction", &Client::transaction);
   Binding<Session>(module, "Session")
       .made_from<Client, std::chrono::nanoseconds>()

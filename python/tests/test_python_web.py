@@ -99,3 +99,22 @@ def test_reloads_and_shutdowns_leave_nothing(programs, page, deployment, name, r
             server.wait(120)
         assert client.list("/locks/") == [] and workers_of(client) == set()
         assert client.config_admin("/config/limit").status().followers == []
+
+
+@pytest.mark.accept
+@pytest.mark.parametrize("name", PATIENCE)
+def test_workers_start_in_an_outage_and_take_a_lost_lock_again(programs, tmp_path, name):
+    page = Page("learn/python-web.md")
+    with application_of(page, tmp_path) as (app, client):
+        [member] = app.cluster.members
+        member.stop()
+        with serving(app, [programs / name, *page.command(name).split()[1:], PATIENCE[name]]):
+            assert eventually(lambda: fetch(app, "/limit"), 120, ignoring=OSError)["limit"] == 10
+            with pytest.raises(urllib.error.HTTPError, match="503"):
+                fetch(app, "/orders")
+            app.cluster.start()
+            await_workers(client, set())
+            eventually(lambda: len(client.list("/locks/")) == 2, 60)
+            client.transaction().delete_all("/locks/").commit()
+            eventually(lambda: len(client.list("/locks/")) == 2, 60)
+            eventually(lambda: fetch(app, "/orders"), 60, ignoring=urllib.error.HTTPError)

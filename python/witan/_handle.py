@@ -14,18 +14,23 @@ import copy
 import math
 import os
 import threading
+import time
 import weakref
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any, Self, overload
 
 from witan import _native, errors
-from witan._codec import Duration, expect, seconds
+from witan._codec import Data, Duration, expect, seconds
 from witan._endings import Ending
-from witan._modes import Async, Blocking, Mode, complete
+from witan._explanations import Subject, explain
+from witan._handlers import log
+from witan._modes import Async, Blocking, Mode, complete, time_until
 from witan._operations import InMode
 
 # The first use of an inherited view waits this long for a server, as a request does by default.
 FOLLOW_AGAIN_S = 5
+# A refused view repeats its last error at once. The look sends no request.
+_LOOK_AGAIN_S = 0.25
 
 
 class Handle(InMode[Mode]):
@@ -46,6 +51,7 @@ class Handle(InMode[Mode]):
         self._revivals: dict[int, threading.RLock] = {}  # by process, because a fork may copy a held lock
         self._children: set[weakref.ref[Handle[Mode]]] = set()
         self._calls: set[_native.Channel] = set()
+        self._subject: Data | None = owner._subject if isinstance(owner, Handle) else None  # see _about()
         if isinstance(owner, Handle):
             owner._children.add(weakref.ref(self, owner._children.discard))
             if owner._object is None:
@@ -80,6 +86,11 @@ class Handle(InMode[Mode]):
             channel.close()
         for child in self._living_children():
             child._close()
+
+    def _about(self, subject: Data) -> Self:
+        """Sets the key or name for the errors of this object, and of the objects that it makes."""
+        self._subject = subject
+        return self
 
     def _living_children(self) -> Iterator[Handle[Mode]]:
         return (child for reference in self._children.copy() if (child := reference()) is not None)
@@ -141,7 +152,7 @@ class Handle(InMode[Mode]):
     def _closed(self) -> errors.Error:
         return errors.ClosedError(f"the {type(self).__name__} is closed")
 
-    async def _result(self, channel: _native.Channel, timeout: Duration | None = None) -> Any:
+    async def _result(self, channel: _native.Channel, timeout: Duration | None = None, about: Subject = None) -> Any:
         """Waits for the only value of a call. An interruption ends the call, and releases what it has won."""
         try:
             self._calls.add(channel)
@@ -153,16 +164,42 @@ class Handle(InMode[Mode]):
             raise errors.TimeoutError(f"there is no result after {limit_of(timeout):g} s")
         if not news:
             raise Handle._closed(self)
-        return checked(news[0])
+        return checked(news[0], self._subject if about is None else about)
 
-    async def _ready(self, channel: _native.Channel, timeout: Duration | None = None) -> Self:
-        """Waits for the first call of a new object, and closes the object if that call fails."""
+    async def _ready(self, timeout: Duration | None) -> Self:
+        """Waits for the start of a new object, and closes the object if the start fails for good."""
         try:
-            await self._result(channel, timeout)
+            await self._start_within(limit_of(timeout))
         except BaseException:
             self._close()
             raise
         return self
+
+    async def _start_within(self, limit: float) -> None:
+        deadline = time.monotonic() + limit
+        while True:
+            try:
+                return await self._confirm_start(limit)
+            except errors.Error as error:
+                if not self._waits_after(error):
+                    raise
+                if time_until(deadline) <= _LOOK_AGAIN_S:
+                    kind = type(self).__name__
+                    return log.warning("the %s of %r has not started, and keeps trying: %s", kind, self._subject, error)
+            await self._mode.read(_native.Channel.make(), _LOOK_AGAIN_S)
+            limit = time_until(deadline)
+
+    async def _confirm_start(self, limit: float) -> None:
+        """Raises the reason why the object has not started after `limit` seconds, or a refusal."""
+        if self._object is None:
+            raise self._closed()
+        if (first_view := self._first_view()) is not None:
+            await self._result(first_view, limit)
+
+    def _waits_after(self, error: errors.Error) -> bool:
+        """Whether `keep_trying` covers the error. An object of the parent's session can never start."""
+        is_usable = self._object is not None and not (isinstance(self._owner, Handle) and self._owner._is_inherited)
+        return is_usable and bool(self._client._keeps_trying_after(error))
 
     async def _begin(self) -> None:
         """Runs before a `with` block."""
@@ -218,8 +255,9 @@ def limit_of(timeout: Duration | None) -> float:
     return math.inf if timeout is None else seconds(timeout)
 
 
-def checked(value: Any) -> Any:
+def checked(value: Any, subject: Subject = None) -> Any:
     """Raises a copy of an error, so that its traceback makes no cycle that would keep the caller's locks."""
     if isinstance(value, errors.Error):
+        explain(value, subject)
         raise copy.copy(value)
     return value

@@ -6,7 +6,7 @@ import types
 from collections.abc import Callable, Sequence
 from typing import Any, Literal, Self, TypeVar
 
-from witan import _children, _native, _notices, errors
+from witan import _children, _contexts, _native, _notices, errors
 from witan._codec import Data, Duration, decode, encode
 from witan._handle import Handle, checked, inner_of
 from witan._modes import Async, Blocking, Mode
@@ -37,34 +37,42 @@ class BaseClient(Handle[Mode]):
         key: File = None,
         user: str = "",
         password: str | None = None,
+        keep_trying: bool = False,
     ) -> None:
         """Connects at the first call, which also reports wrong addresses and files.
 
         `timeout` limits each request with its retries. TLS is used with "https://" or one of the files, which are PEM.
+
+        With `keep_trying`, long-lived objects wait and log the reason while no server answers, a quota is full, a right
+        is missing or the credentials are rejected. Single calls still raise, and a lost lock stays lost.
         """
         if password is not None and not user:
             raise errors.InvalidError("a password needs a user")
         addresses = endpoints if isinstance(endpoints, str) else ",".join(endpoints)
         options = (timeout, *paths_of(cacert, cert, key), user if password is None else user + ":" + password)
-        self._connect(lambda _: _native.Client.make(addresses, options))
+        self._connect(lambda _: _native.Client.make(addresses, options), keep_trying)
 
     @classmethod
-    def from_context(cls, context: File = None) -> Self:
+    def from_context(cls, context: File = None, *, keep_trying: bool = False) -> Self:
         """Connects with a context: a file, or a name of `witan context list`. None: WITAN_CONTEXT, or the selected one.
 
         Raises NotFoundError without such a name or selection, and InvalidError for a damaged file.
         """
         client = cls.__new__(cls)
-        client._connect(lambda _: _native.connect_with_context(*paths_of(context)))
+        [reference] = paths_of(context)
+        client._connect(_contexts.connector(reference, keep_trying), keep_trying)
         return client
 
-    def _connect(self, make: Callable[[Any], Any]) -> None:
+    def _connect(self, make: Callable[[Any], Any], keep_trying: bool) -> None:
         super().__init__(self._mode, None)
+        self._keeps_trying = keep_trying
         self._remake = make
         self._revive(make)
 
     def _revive(self, remake: Callable[[Any], Any]) -> None:
         self._object = remake(None)
+        if self._keeps_trying:
+            self._object.keep_trying()
         self._registry: Any = None
         self._notices = _notices.serve(self._object)
         _children.end_clients_with_this_process()
@@ -73,14 +81,19 @@ class BaseClient(Handle[Mode]):
         super()._close()
         self._registry = self._notices = None
 
+    def _keeps_trying_after(self, error: errors.Error) -> bool:
+        if not self._keeps_trying or type(error) not in errors.BY_CODE:
+            return False
+        return bool(self._inner.may_pass((errors.BY_CODE.index(type(error)), error.args[0])))
+
     def _notify(self, event: Literal["of_stop", "of_losses", "of_end"], source: Any, method: types.MethodType) -> Any:
         """Calls `method` at the event of a native object. Returns the subscription, which the caller must keep."""
         notices = self._notices
         return notices and getattr(notices, event)(source, _notices.number_for(method))
 
-    def _make(self, kind: Callable[[Handle[Mode], Any], Made], make: Callable[[Any], Any]) -> Made:
+    def _make(self, kind: Callable[[Handle[Mode], Any], Made], name: Data, make: Callable[[Any], Any]) -> Made:
         """Returns an object that a forked child makes again. `make` gets the native client."""
-        made = kind(self, make(self._inner))
+        made = kind(self, make(self._inner))._about(name)
         made._remake = make
         return made
 
@@ -88,14 +101,14 @@ class BaseClient(Handle[Mode]):
     async def get(self, key: Data) -> Entry | None:
         """Returns None if the key does not exist. A read sees all changes that were acknowledged before."""
         try:
-            return decode(Entry, await self._result(self._inner.get(key)))
+            return decode(Entry, await self._result(self._inner.get(key), about=key))
         except errors.NotFoundError:
             return None
 
     @operation
     async def list(self, prefix: Data) -> Listing:
         """Returns all keys with the prefix, at one revision."""
-        return listing_of(await self._result(self._inner.list(prefix)))
+        return listing_of(await self._result(self._inner.list(prefix), about=prefix))
 
     @operation
     async def page(self, prefix: Data, *, after: Data = "", limit: int = 1000, revision: int = 0) -> Page:
@@ -103,28 +116,28 @@ class BaseClient(Handle[Mode]):
 
         Pages with the `revision` of the first page show one state. Raises OutOfRangeError once that is compacted.
         """
-        return decode(Page, await self._result(self._inner.page((prefix, after, limit, revision))))
+        return decode(Page, await self._result(self._inner.page((prefix, after, limit, revision)), about=prefix))
 
     @operation
     async def put(self, key: Data, value: Data, *, session: Session[Mode] | None = None) -> int:
         """Returns the revision. With a session, the key ends with the present lease."""
-        return int(await self._result(self._inner.put(key, value, inner_of(session))))
+        return int(await self._result(self._inner.put(key, value, inner_of(session)), about=key))
 
     @operation
     async def delete(self, key: Data) -> bool:
         """Returns whether the key existed."""
-        return bool(await self._result(self._inner.erase(key)))
+        return bool(await self._result(self._inner.erase(key), about=key))
 
     @operation
     async def swap(self, key: Data, value: Data) -> Entry | None:
         """Puts the key, and returns it as it was before; None if it is new."""
-        previous = await self._result(self._inner.swap(key, value))
+        previous = await self._result(self._inner.swap(key, value), about=key)
         return None if previous is None else decode(Entry, previous)
 
     @operation
     async def pop(self, key: Data) -> Entry | None:
         """Deletes the key, and returns it; None if it did not exist. Only one of several callers gets the key."""
-        previous = await self._result(self._inner.pop(key))
+        previous = await self._result(self._inner.pop(key), about=key)
         return None if previous is None else decode(Entry, previous)
 
     def transaction(self) -> Transaction[Mode]:
@@ -147,13 +160,16 @@ class BaseClient(Handle[Mode]):
             self,
             lambda last: self._inner.watch((key, is_prefix, last[1] + 1 if last else start, previous)),
             lambda raw: decode(list[Change], checked(raw)[0]),
-        )
+        )._about(key)
 
     @opening
     async def cache(self, prefix: Data, timeout: Duration | None = 30) -> Cache[Mode]:
-        """Follows the keys with the prefix, and waits until it has read them."""
-        cache: Cache[Mode] = self._make(Cache, lambda client: _native.Cache.make(client, prefix))
-        return await cache._ready(cache._first_view(), timeout)
+        """Follows the keys with the prefix, and waits until it has read them.
+
+        With `keep_trying`, also returns after `timeout`. Reads then raise an error until a server has answered.
+        """
+        cache: Cache[Mode] = self._make(Cache, prefix, lambda client: _native.Cache.make(client, prefix))
+        return await cache._ready(timeout)
 
     def session(self, ttl: Duration = 10, *, raise_on_loss: bool = False) -> Session[Mode]:
         """Takes a lease in the background. Others wait for `ttl` after this program has died.
@@ -164,29 +180,29 @@ class BaseClient(Handle[Mode]):
 
     def join_group(self, name: str, *, address: str = "", data: Data = b"", ttl: Duration = 10) -> Group[Mode]:
         """Joins a group in the background, with a lease of its own. A forked child only observes."""
-        group = Group(self, _native.Group.make(self._inner, name, (address, data, ttl)))
+        group = Group(self, _native.Group.make(self._inner, name, (address, data, ttl)))._about(name)
         group._remake = lambda client: _native.Group.observe(client, name)
         return group
 
     def observe_group(self, name: str) -> Group[Mode]:
         """Follows a group without joining."""
-        return self._make(Group, lambda client: _native.Group.observe(client, name))
+        return self._make(Group, name, lambda client: _native.Group.observe(client, name))
 
     def queue(self, name: str) -> TaskQueue[Mode]:
         """Names a queue. Each of its workers takes a session with the default TTL."""
-        return TaskQueue(self, _native.TaskQueue.of_client(self._inner, name), name)
+        return TaskQueue(self, _native.TaskQueue.of_client(self._inner, name), name)._about(name)
 
     def config_admin(self, name: str) -> ConfigAdmin[Mode]:
         """Names a configuration for its operator."""
-        return self._make(ConfigAdmin, lambda client: _native.ConfigAdmin.make(client, name))
+        return self._make(ConfigAdmin, name, lambda client: _native.ConfigAdmin.make(client, name))
 
     def placement(self, name: str) -> Placement[Mode]:
         """Names a placement for its operator."""
-        return self._make(Placement, lambda client: _native.Placement.make(client, name))
+        return self._make(Placement, name, lambda client: _native.Placement.make(client, name))
 
     def router(self, placement: str) -> Router[Mode]:
         """Follows the replicas of a placement."""
-        return self._make(Router, lambda client: _native.Router.make(client, placement))
+        return self._make(Router, placement, lambda client: _native.Router.make(client, placement))
 
     @opening
     async def service(
@@ -204,7 +220,8 @@ class BaseClient(Handle[Mode]):
     ) -> Service[Mode]:
         """Follows a service, and waits for its first view. Picks prefer `zone`, and use `fallbacks` last.
 
-        The instances in `cache_file` are the first view, so the program starts without the cluster.
+        The instances in `cache_file` are the first view, so the program starts without the cluster. With
+        `keep_trying`, the call also returns after `timeout`, and picks raise an error until there is a view.
         """
         policy = (None if guard is None else encode(ServiceGuard, guard), *paths_of(cache_file), weighted)
         options, others = (encode(Balance, balance), zone, quarantine), tuple(fallbacks)
@@ -213,8 +230,8 @@ class BaseClient(Handle[Mode]):
             self._registry = self._registry or _native.Registry.make(client)
             return self._registry.follow(name, options, policy, map(inner_of, others))
 
-        service: Service[Mode] = self._make(Service, make)
-        return await service._ready(service._first_view(), timeout)
+        service: Service[Mode] = self._make(Service, name, make)
+        return await service._ready(timeout)
 
 
 class Client(BaseClient[Blocking]):

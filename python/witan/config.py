@@ -42,10 +42,15 @@ class Config(Handle[Mode], Generic[T, Mode]):
 
     @property
     def value(self) -> T:
-        """The parser's result for the version in use. Only the first use in a forked child waits."""
+        """The parser's result for the version in use. Only the first use in a forked child waits.
+
+        Raises UnavailableError before the first version, which can only happen with `keep_trying` and no fallback.
+        """
         found = None
         while found is None:  # the version can be replaced between the two steps
             number = self._inner.current()
+            if number == 0:
+                raise errors.UnavailableError(f"there is no version of {self._following.source.name} yet")
             found = self._following.parsed.get(number)
         return found.value
 
@@ -79,6 +84,9 @@ class Config(Handle[Mode], Generic[T, Mode]):
     def clear_failure(self) -> None:
         """Withdraws the report."""
         self._inner.clear_failure()
+
+    async def _confirm_start(self, limit: float) -> None:
+        await self._result(self._inner.wait_ready(limit))
 
     def _serve_changes(self, function: Callable[[T, int], object]) -> None:
         reference = weakref.ref(self)  # so that the last reference of the program ends the service
@@ -119,9 +127,13 @@ class Config(Handle[Mode], Generic[T, Mode]):
         following, started = Following(source), time.monotonic()
         with Handlers(Blocking()) as handlers:
             native = _block_for(following.start(handlers, remake(self._client._inner)))
-            _block_for(native.wait_ready(FOLLOW_AGAIN_S))
+            try:
+                _block_for(native.wait_ready(FOLLOW_AGAIN_S))
+            except errors.Error as error:
+                if not self._client._keeps_trying_after(error):
+                    raise
         self._object, self._following = native, following
-        if time.monotonic() - started >= FOLLOW_AGAIN_S or (had_version and native.version() == 0):
+        if inherited and (time.monotonic() - started >= FOLLOW_AGAIN_S or (had_version and native.version() == 0)):
             log.warning("%r has a value from before the fork until a server answers", source.name)
         if self._on_change is not None:
             try:

@@ -1,15 +1,19 @@
 """Barriers, elections and counters."""
 
+import contextlib
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
 from witan import errors
+from witan._cancelling import CancelledAfter
 from witan._codec import Data, Duration, decode
 from witan._handle import Handle, checked
-from witan._handlers import log
+from witan._handlers import Handlers, log, result_of
 from witan._modes import Mode
 from witan._operations import opening, operation
 from witan.holdings import Holding
+from witan.runners import Run, Runner
 from witan.streams import Stream
 
 
@@ -79,6 +83,30 @@ class Election(Handle[Mode]):
     async def campaign(self, value: Data = b"", timeout: Duration | None = None) -> Leadership[Mode]:
         """Waits for the lead. `value` tells observers how to reach this program."""
         return Leadership(self, await self._result(self._inner.campaign(value, timeout)))
+
+    def candidate(self, value: Data = b"") -> Callable[[Callable[[Leadership[Mode]], object]], Runner[Mode]]:
+        """A decorator that turns a function into a Runner, which campaigns again and again and calls it for each lead.
+
+        The function should return when the lead's `stop` is set: at a loss, and at the stop of the Runner. Its end
+        resigns. An exception is logged, and delays the next campaign by a second.
+        """
+        if callable(value):
+            raise TypeError("use @election.candidate(), with parentheses")
+
+        def decorate(function: Callable[[Leadership[Mode]], object]) -> Runner[Mode]:
+            async def lead(native: Any) -> None:
+                if self._object is None:
+                    return
+                with contextlib.closing(Leadership(self, native)) as won, CancelledAfter(won.stop, repr(won.key)):
+                    await result_of(function(won))
+
+            def start(handlers: Handlers) -> Run:
+                # A candidate may wait for ever, so a readable election counts as its start.
+                return Run(self._inner.run(value, None, handlers.serve(function, lead)), self._inner.on_readable())
+
+            return Runner(self, f"the candidate of {self._subject!r}", start)
+
+        return decorate
 
     def observe(self) -> Stream[Leader | None, Mode]:
         """Yields the present leader and later ones; None while there is none."""

@@ -9,9 +9,15 @@ class Error(Exception):
 
     `ran` is False if the call has changed nothing, and None if that is unknown. It is True if the handler of a call or
     task has run and failed, whatever the class: the handler may have made changes.
+
+    If a server has refused the call, the text ends with the key or name and with advice. `args[0]` has neither.
     """
 
     ran: bool | None = False
+    _explanation = ""
+
+    def __str__(self) -> str:
+        return super().__str__() + self._explanation
 
 
 class InvalidError(Error, ValueError):

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Self
 
 from witan import _native, errors
 from witan._codec import Data, Duration, decode, encode, expect
+from witan._explanations import name_of
 from witan._handle import Handle, inner_of
 from witan._modes import Mode
 from witan._operations import operation
@@ -66,45 +67,53 @@ class Transaction(Handle[Mode]):
 
     _may_hold = False
 
+    def __init__(self, owner: Handle[Mode], native: Any) -> None:
+        super().__init__(owner, native)
+        self._keys: dict[str, None] = {}  # an ordered set, for errors
+
+    def _with_key(self, key: Data) -> Self:
+        self._keys[name_of(key)] = None
+        return self
+
     def if_unchanged(self, entry: Entry) -> Self:
         """The key was neither changed nor deleted since `entry` was read."""
         self._inner.if_unchanged(encode(Entry, entry))
-        return self
+        return self._with_key(entry.key)
 
     def if_value(self, key: Data, value: Data) -> Self:
         """The key has this value."""
         self._inner.if_value(key, value)
-        return self
+        return self._with_key(key)
 
     def if_exists(self, key: Data) -> Self:
         """The key exists."""
         self._inner.if_exists(key)
-        return self
+        return self._with_key(key)
 
     def if_absent(self, key: Data) -> Self:
         """The key does not exist."""
         self._inner.if_absent(key)
-        return self
+        return self._with_key(key)
 
     def put(self, key: Data, value: Data, *, session: Session[Mode] | None = None) -> Self:
         """As Client.put(). A transaction can change a key only once."""
         self._inner.put(key, value, inner_of(session))
-        return self
+        return self._with_key(key)
 
     def delete(self, key: Data) -> Self:
         """Deletes the key if it exists."""
         self._inner.erase(key)
-        return self
+        return self._with_key(key)
 
     def delete_all(self, prefix: Data) -> Self:
         """Deletes all keys with the prefix."""
         self._inner.erase_all(prefix)
-        return self
+        return self._with_key(prefix)
 
     @operation
     async def commit(self) -> int:
         """Returns the revision. Raises RefusedError if a condition fails, and LostError if the holding is lost."""
-        return int(await self._result(self._inner.commit()))
+        return int(await self._result(self._inner.commit(), about=list(self._keys) or None))
 
     def _closed(self) -> errors.Error:
         owner = self._owner

@@ -16,7 +16,7 @@ from witan.holdings import Holding, Stop
 from witan.messages import Messenger, Request
 from witan.placement_records import Holder
 from witan.runners import Run, Runner
-from witan.tasks import TaskQueue
+from witan.tasks import OnHang, TaskQueue
 
 
 class Role(Holding[Mode]):
@@ -120,6 +120,8 @@ class Participant(Handle[Mode]):
         tags: Sequence[str] = (),
         grace: Duration = 0,
         cancel_at_stop: bool = False,
+        spare_threads: int = 0,
+        on_hang: OnHang | None = None,
     ) -> Callable[[TaskHandler[Mode]], Runner[Mode]]:
         """As TaskQueue.worker(), but a task with a partition_task_id() runs at the primary of its partition."""
 
@@ -130,7 +132,9 @@ class Participant(Handle[Mode]):
 
             def start(handlers: Handlers) -> Run:
                 attempts, options = handlers.serve(handler, attempt), (capacity, tags, "", grace, None)
-                return expect(TaskQueue, queue)._work(lambda native: self._inner.work(native, None, attempts, options))
+                return expect(TaskQueue, queue)._work(
+                    lambda native: self._inner.work(native, None, attempts, options), spare_threads, on_hang
+                )
 
             return Runner(self, "the worker of the participant", start)
 

@@ -79,6 +79,10 @@ class Registration(Handle[Mode]):
         self._inner.set_health(encode(Health, health), note)
         await self._result(self._inner.confirm())
 
+    async def _confirm_start(self, limit: float) -> None:
+        """The client's timeout replaces `limit`."""
+        await self._result(self._inner.confirm())
+
     def __del__(self, is_exit: Callable[[], bool] = sys.is_finalizing) -> None:
         if not is_exit() and self._object is not None and not self._is_inherited:
             message = "a Registration has lost its last reference, so its instance is gone; keep it, or use `with`"

@@ -78,43 +78,48 @@ class Session(Handle[Mode]):
 
         Raises RefusedError if a foreign key is below the name, as the other recipes do.
         """
-        return Holding(self, await self._result(_native.Mutex.make(self._inner, name).lock(timeout)))
+        attempt = _native.Mutex.make(self._inner, name).lock(timeout)
+        return Holding(self, await self._result(attempt, about=name))
 
     @opening
     async def read_lock(self, name: str, timeout: Duration | None = None) -> Holding[Mode]:
         """Waits until all earlier attempts of write_lock() have ended. The name must not be one of lock()."""
-        return Holding(self, await self._result(_native.SharedMutex.make(self._inner, name).lock_shared(timeout)))
+        attempt = _native.SharedMutex.make(self._inner, name).lock_shared(timeout)
+        return Holding(self, await self._result(attempt, about=name))
 
     @opening
     async def write_lock(self, name: str, timeout: Duration | None = None) -> Holding[Mode]:
         """Waits until all earlier attempts of read_lock() and write_lock() have ended."""
-        return Holding(self, await self._result(_native.SharedMutex.make(self._inner, name).lock(timeout)))
+        attempt = _native.SharedMutex.make(self._inner, name).lock(timeout)
+        return Holding(self, await self._result(attempt, about=name))
 
     @opening
     async def semaphore(self, name: str, permits: int, timeout: Duration | None = None) -> Holding[Mode]:
         """Waits for one of the permits, whose number all programs must agree on; else raises RefusedError."""
-        return Holding(self, await self._result(_native.Semaphore.make(self._inner, name, permits).acquire(timeout)))
+        attempt = _native.Semaphore.make(self._inner, name, permits).acquire(timeout)
+        return Holding(self, await self._result(attempt, about=name))
 
     @opening
     async def double_barrier(self, name: str, count: int, timeout: Duration | None = None) -> Round[Mode]:
         """Waits until `count` participants have arrived. Raises RefusedError if others use another count."""
-        return Round(self, await self._result(_native.DoubleBarrier.make(self._inner, name, count).enter(timeout)))
+        attempt = _native.DoubleBarrier.make(self._inner, name, count).enter(timeout)
+        return Round(self, await self._result(attempt, about=name))
 
     def barrier(self, name: str) -> Barrier[Mode]:
         """Names a barrier."""
-        return Barrier(self, _native.Barrier.make(self._inner, name))
+        return Barrier(self, _native.Barrier.make(self._inner, name))._about(name)
 
     def election(self, name: str) -> Election[Mode]:
         """Names an election."""
-        return Election(self, _native.Election.make(self._inner, name))
+        return Election(self, _native.Election.make(self._inner, name))._about(name)
 
     def counter(self, key: str) -> Counter[Mode]:
         """Names a counter. Keep the object, which combines increments."""
-        return Counter(self, _native.Counter.make(self._inner, key))
+        return Counter(self, _native.Counter.make(self._inner, key))._about(key)
 
     def queue(self, name: str) -> TaskQueue[Mode]:
         """Names a queue whose workers use this session."""
-        return TaskQueue(self, _native.TaskQueue.make(self._inner, name), name)
+        return TaskQueue(self, _native.TaskQueue.make(self._inner, name), name)._about(name)
 
     def messenger(
         self,
@@ -136,7 +141,7 @@ class Session(Handle[Mode]):
         Without the files for TLS, everyone who reaches the port can call.
         """
         options = (id, listen, advertise, data, concurrency, queue_bytes, paths_of(cacert, cert, key, crl))
-        return Messenger(self, _native.Messenger.make(self._inner, group, options))
+        return Messenger(self, _native.Messenger.make(self._inner, group, options))._about(group)
 
     @opening
     async def config(
@@ -156,22 +161,26 @@ class Session(Handle[Mode]):
         The parser runs on a thread, and also gets versions that are never activated. It rejects one by an exception.
         After an OSError it is asked again. A forked child follows from its first use of the Config on, and with
         `follow_in_children` from the fork on. Raises InvalidError if the parser rejects the fallback.
+        With `keep_trying`, the call also returns without a version after `timeout`.
         """
         [file] = paths_of(cache_file)
         source = ConfigSource(name, parser, file, fallback, program, parse_timeout, self._ttl, follow_in_children)
         following = Following(source)
         with Handlers(Blocking()) as handlers:
             config = Config(self, await self._result(following.start(handlers, self._inner)), following)
-        return await config._ready(config._inner.wait_ready(timeout))
+        return await config._about(name)._ready(timeout)
 
     @opening
     async def register(
         self, service: str, instance: Instance, probe: Probe | None = None, *, weight: int = 1
     ) -> Registration[Mode]:
-        """Waits until the cluster has the instance. With a probe, it is critical until the first success."""
+        """Waits until the cluster has the instance. With a probe, it is critical until the first success.
+
+        With `keep_trying`, also returns after a refusal or the client's timeout, and registers as soon as it can.
+        """
         records = encode(Instance, instance), weight, encode(Probe, probe or Probe("none"))
         registration = Registration(self, _native.register(self._inner, service, *records))
-        return await registration._ready(registration._inner.confirm())
+        return await registration._about(service)._ready(timeout=0)
 
     def participant(
         self,
@@ -198,4 +207,4 @@ class Session(Handle[Mode]):
             on_notice = notices.decoding(log.info, str)
             options = (id, zone, address, weight, capacity, tags, hand_over, controls, control, on_notice)
             native = _native.Participant.make(self._inner, placement, options)
-            return Participant(self, native.with_capacities(encode(dict[str, int], capacities or {})))
+            return Participant(self, native.with_capacities(encode(dict[str, int], capacities or {})))._about(placement)

@@ -1,12 +1,14 @@
 """Stream: events as an iterator."""
 
 import collections
+import math
 import time
 from collections.abc import Callable, Iterable
 from typing import Any, Generic, Self, TypeVar
 
 from witan import _native, errors
 from witan._codec import Duration, decode
+from witan._explanations import explain
 from witan._handle import Handle, checked, limit_of
 from witan._modes import Async, Mode, complete
 from witan._operations import operation
@@ -19,7 +21,7 @@ class Stream(Handle[Mode], Generic[T, Mode]):
     """Events for one reader, by `for`, `async for` or next(). A loop ends with close(). An error closes the stream.
 
     `with` waits up to 30 s until a server has answered the subscription, so that all later changes are part of it.
-    The first read raises a refusal.
+    The first read raises a refusal. With `keep_trying`, `with` waits without a limit.
     """
 
     _may_hold = False
@@ -47,7 +49,8 @@ class Stream(Handle[Mode], Generic[T, Mode]):
             self._events.clear()
 
     async def _begin(self) -> None:
-        if self._last is None and await self._mode.read(self._inner, _ACCEPT_S, peeks=True) is None:
+        limit = math.inf if self._client._keeps_trying else _ACCEPT_S
+        if self._last is None and await self._mode.read(self._inner, limit, peeks=True) is None:
             raise errors.TimeoutError(f"no server has accepted the subscription in {_ACCEPT_S} s")
 
     async def _next(self, timeout: Duration | None) -> T:
@@ -72,7 +75,8 @@ class Stream(Handle[Mode], Generic[T, Mode]):
         self._last = value
         try:
             self._events.extend(self._events_of(value))
-        except errors.Error:
+        except errors.Error as error:
+            explain(error, self._subject)
             self._close()
             raise
 

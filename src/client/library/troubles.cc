@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "client/connection/resumption.h"
 #include "client/library/access.h"
 #include "client/library/engine.h"
 #include "client/library/watch_state.h"
@@ -30,7 +31,12 @@ Watch watch_troubles(const Client& client, std::function<void(const Error&)> on_
 }
 
 void keep_trying(const Client& client) {
-  library::Access::engine(client)->post([](client::Api& api) { api.resumption().keep_trying(); });
+  library::Engine& engine = *library::Access::engine(client);
+  if (!engine.forked()) engine.post([](client::Api& api) { api.resumption().keep_trying(); });
+}
+
+bool may_pass(const Client& client, const Error& error) {
+  return !library::Access::engine(client)->refusal() && client::setback_of(error) != client::Setback::Fault;
 }
 
 }  // namespace witan
