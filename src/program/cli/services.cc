@@ -8,6 +8,7 @@
 #include "foundation/wire/json.h"
 #include "program/cli/actions.h"
 #include "program/cli/follow_service.h"
+#include "program/cli/inventory/registry_copy.h"
 #include "program/cli/keep_trying.h"
 #include "program/cli/key_text.h"
 #include "program/cli/status.h"
@@ -26,36 +27,6 @@ constexpr std::string_view kServicesHelp = R"(Examples:
   witan services web --follow web.json --guard --reload 'date >> changes.log'
       keeps the usable instances in a file of JSON until a signal, also if most of them expire or vanish at once
 )";
-
-struct RegistryCopy {
-  registry::Catalog catalog;
-  std::vector<std::string> checkers;  // the members that run probes
-};
-
-// The prefixes that the right to discover one service covers. The empty name stands for all services.
-std::vector<std::string> prefixes_of_service(std::string_view name) {
-  return {name.empty() ? std::string(registry::kServices) : registry::service_prefix(name),
-          std::string(registry::kNodes), std::string(registry::kCheckers), std::string(registry::kChecks)};
-}
-
-// Reads the prefixes `own` of the registry last, so that no instance is newer than the checks.
-Result<RegistryCopy> read_registry(const Client& client, const std::vector<std::string>& own) {
-  const Result<Entry> stored = client.get(std::string(registry::kSettings));
-  if (!stored && stored.error().code != Code::NotFound) return stored.error();
-  const auto settings = registry::decode_settings(stored ? stored->value : "{}").value_or(registry::Settings());
-  std::vector<std::string> prefixes = settings.curator;
-  prefixes.insert(prefixes.end(), settings.endpoints.begin(), settings.endpoints.end());
-  prefixes.insert(prefixes.end(), own.begin(), own.end());
-  RegistryCopy copy{registry::Catalog(settings), {}};
-  for (const std::string& prefix : prefixes) {
-    const Listing listing = TRY(client.list(prefix));
-    for (const Entry& entry : listing.entries) {
-      if (entry.key.starts_with(registry::kCheckers)) copy.checkers.push_back(entry.value);
-      copy.catalog.put({entry.key, entry.create_revision, entry.mod_revision}, entry.value);
-    }
-  }
-  return copy;
-}
 
 // The member that runs the check; empty if there is none.
 std::string_view runner_of(const registry::Check& check, const RegistryCopy& copy) {
@@ -112,19 +83,27 @@ int print_unreadable(const registry::Catalog& catalog, bool json) {
   return lines.empty() ? kDone : kUnreadable;
 }
 
+// Writes to standard error, because scripts take each line of the output for an instance.
+void warn_of_lost_services(const RegistryCopy& copy, std::string_view name) {
+  for (const discovery::ServiceHealth& service : copy.health()) {
+    const std::string key = discovery::loss_key(service.name);
+    if (!service.loss || (!name.empty() && key != discovery::loss_key(name))) continue;
+    std::fprintf(stderr, "witan: %s has %s; start an instance, or clear this report with `witan del %s`\n",
+                 one_line_of(service.name).c_str(), service.problems().front().c_str(), key.c_str());
+  }
+}
+
 int list_services(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const std::string name = arguments.text("NAME");
-  Result<RegistryCopy> copy = read_registry(client, {std::string(registry::kRoot)});
-  // A caller without credentials is denied with Invalid.
-  const bool is_denied = !copy && (copy.error().code == Code::Refused || copy.error().code == Code::Invalid);
-  if (is_denied && !(name.empty() && arguments.has("--problems")))
-    copy = read_registry(client, prefixes_of_service(name));
+  const Result<RegistryCopy> copy =
+      arguments.has("--problems") ? read_whole_registry(client) : read_registry_for(client, name);
   if (!copy) return fail_reading(command, "read the registry", copy.error());
   const registry::Catalog& catalog = copy->catalog;
   if (arguments.has("--problems")) return print_unreadable(catalog, command.json);
   if (const size_t count = catalog.problems().size(); count > 0) {
     std::fprintf(stderr, "witan: unreadable keys in the registry: %zu; see `witan services --problems`\n", count);
   }
+  warn_of_lost_services(*copy, name);
   std::vector<registry::Instance> instances;
   if (name.empty()) {
     for (const registry::ServicePtr& service : catalog.services()) instances.push_back(catalog.instance(service));
