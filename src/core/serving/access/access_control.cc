@@ -55,7 +55,8 @@ void AccessControl::verify(Login login, Function<void(Result<std::string>)> done
   if (user == nullptr && !login.hides_users) {
     return loop_.post(guard_.wrap([refuse = std::move(answer)]() mutable { refuse(false); }));
   }
-  passwords_.verify(login.remote, std::move(login.password), user == nullptr ? "" : user->password, std::move(answer));
+  passwords_.verify(login.remote, std::move(login.password), {login.user, user == nullptr ? "" : user->password},
+                    std::move(answer));
 }
 
 std::optional<std::string> AccessControl::issue_token(std::string_view user) const {

@@ -110,7 +110,7 @@ TEST_F(AccessControlTest, FrontEndsShareMatchedPasswords) {
   const auto matches = [&](const std::string& password, const std::string& hash) {
     Passwords passwords(loop, options);
     bool matched = false;
-    passwords.verify("h:1", password, hash, [&](const Result<bool>& got) { matched = got.value(); });
+    passwords.verify("h:1", password, {"u", hash}, [&](const Result<bool>& got) { matched = got.value(); });
     loop.run();
     return matched;
   };
@@ -123,14 +123,32 @@ TEST_F(AccessControlTest, FrontEndsShareMatchedPasswords) {
   EXPECT_TRUE(matches("known", "no hash"));
 }
 
+TEST_F(AccessControlTest, ARepeatedWrongPasswordDelaysNoOtherLogin) {
+  Passwords passwords(loop, options);
+  std::string order;
+  const auto verify = [&](const std::string& password, const Passwords::Account& account) {
+    passwords.verify("h:1", password, account,
+                     [&](const Result<bool>& got) { order += got ? "ny"[*got ? 1 : 0] : 'x'; });
+  };
+  const Passwords::Account known{"u", tables().users[0].password};
+  verify("old", known);
+  verify("right", {"u", ""});  // before the user exists
+  loop.run();
+  for (size_t i = 0; i < 2 * Passwords::kMaxWaitingOfAddress; ++i) verify("old", known);
+  verify("right", known);
+  verify("right", {"other", ""});  // waits for its turn, although another unknown user was rejected
+  loop.run();
+  EXPECT_EQ(order, std::string(2 + 2 * Passwords::kMaxWaitingOfAddress, 'n') + "yn");
+}
+
 TEST_F(AccessControlTest, AFloodOfPasswordsDelaysAndRefusesItsOwnAddress) {
   Passwords passwords(loop, options);
   std::string order;
   for (size_t i = 0; i < Passwords::kMaxWaitingOfAddress + 2; ++i) {
-    passwords.verify("flood:" + std::to_string(i), "p", "no hash",
+    passwords.verify("flood:" + std::to_string(i), "p", {"u", "no hash"},
                      [&](const Result<bool>& got) { order += got ? 'f' : 'x'; });
   }
-  passwords.verify("other:1", "right", tables().users[0].password,
+  passwords.verify("other:1", "right", {"u", tables().users[0].password},
                    [&](const Result<bool>& got) { order += got.value_or(false) ? 'o' : '?'; });
   loop.run();
   EXPECT_EQ(order, "xfo" + std::string(Passwords::kMaxWaitingOfAddress, 'f'));

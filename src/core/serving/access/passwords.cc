@@ -24,15 +24,17 @@ void Passwords::hash(std::string_view remote, std::string password, std::string 
   enqueue(remote, {.work = std::move(work), .done = std::move(done)});
 }
 
-void Passwords::verify(std::string_view remote, std::string password, std::string hash,
+void Passwords::verify(std::string_view remote, std::string password, Account account,
                        Function<void(Result<bool>)> done) {
   password = std::string(auth::hashed_part(password));
-  std::string proof = MatchedPasswords::proof_of(password, hash);
+  std::string proof = MatchedPasswords::proof_of(password, account.hash);
+  // All unknown users have the same proof. Without the name, a quick rejection would show that a user is unknown.
+  std::string disproof = auth::keyed_digest(proof, account.user);
   const bool is_known = verified_.contains(proof);
-  if (is_known || !auth::check_password(password)) {
+  if (is_known || rejected_.contains(disproof) || !auth::check_password(password)) {
     return loop_.post(guard_.wrap([is_known, done = std::move(done)]() mutable { done(is_known); }));
   }
-  auto work = [password = std::move(password), hash = std::move(hash), proof, cost = options_.hash_cost,
+  auto work = [password = std::move(password), hash = std::move(account.hash), proof, cost = options_.hash_cost,
                matched = options_.matched_passwords]() -> std::string {
     if (matched != nullptr && matched->contains(proof)) return hash;
     if (hash.empty()) auth::hash_password(password, std::string(auth::kSaltBytes, 's'), cost);
@@ -43,7 +45,7 @@ void Passwords::verify(std::string_view remote, std::string password, std::strin
   auto answer = [done = std::move(done)](const Result<std::string>& matched) mutable {
     matched ? done(!matched->empty()) : done(matched.error());
   };
-  enqueue(remote, {std::move(proof), std::move(work), std::move(answer)});
+  enqueue(remote, {std::move(proof), std::move(work), std::move(answer), std::move(disproof)});
 }
 
 void Passwords::enqueue(std::string_view remote, Job job) {
@@ -71,6 +73,7 @@ void Passwords::begin_next() {
   auto back = guard_.wrap([this](std::string hash) { finish(std::move(hash)); });
   // Clients that start together wait with the same password, which the first of them has proven by now.
   if (verified_.contains(running_.proof)) return loop_.post([back = std::move(back)]() mutable { back("matched"); });
+  if (rejected_.contains(running_.disproof)) return loop_.post([back = std::move(back)]() mutable { back(""); });
   env::Loop& hashing = options_.hashing == nullptr ? loop_ : *options_.hashing;
   hashing.post([&loop = loop_, work = std::move(running_.work), back = std::move(back)]() mutable {
     loop.post([hash = work(), back = std::move(back)]() mutable { back(std::move(hash)); });
@@ -80,6 +83,7 @@ void Passwords::begin_next() {
 void Passwords::finish(std::string hash) {
   Job job = std::exchange(running_, {});
   if (!hash.empty() && !job.proof.empty()) verified_.add(job.proof);
+  if (hash.empty() && !job.disproof.empty()) rejected_.add(job.disproof);
   begin_next();
   job.done(std::move(hash));
 }

@@ -42,14 +42,19 @@ class Passwords {
 
   // Error: also Invalid, see auth::check_password().
   void hash(std::string_view remote, std::string password, std::string salt, Function<void(Result<std::string>)> done);
-  // An empty `hash` matches no password, but takes the usual time. A password that has matched before matches at once.
-  void verify(std::string_view remote, std::string password, std::string hash, Function<void(Result<bool>)> done);
+  struct Account {
+    std::string user;
+    std::string hash;  // empty: matches no password, but takes the usual time
+  };
+  // A password that was verified for this account before is accepted or rejected at once.
+  void verify(std::string_view remote, std::string password, Account account, Function<void(Result<bool>)> done);
 
  private:
   struct Job {
     std::string proof;             // of a password that is verified; see MatchedPasswords
     Function<std::string()> work;  // returns a hash; empty: the password is wrong
     Function<void(Result<std::string>)> done;
+    std::string disproof{};  // the entry of rejected_ if the password is wrong
   };
 
   void enqueue(std::string_view remote, Job job);
@@ -63,6 +68,9 @@ class Passwords {
   size_t count_ = 0;           // of all jobs in waiting_
   Job running_;                // `done` is null if no job runs
   MatchedPasswords verified_;  // saves the wait for the other thread
+  // After a renewal, all clients of a user repeat the old password until they get the new one. They cost one bcrypt
+  // together, so that the new password does not wait behind them. Each new guess still takes the full time.
+  MatchedPasswords rejected_;
   Guard guard_;
 };
 
