@@ -1,10 +1,15 @@
 """Clients from contexts. The package calls witan::connect_with_context() of the C++ library."""
 
 import asyncio
+import re
+import sys
 
 import pytest
 
+import machines
 import witan
+from helpers import with_package
+from recommended import Recommended
 
 
 def test_client_connects_with_a_file_a_name_or_the_selection(witan_server, tmp_path, monkeypatch):
@@ -26,3 +31,32 @@ def test_client_connects_with_a_file_a_name_or_the_selection(witan_server, tmp_p
     file.write_text('format = "witan-context 1"\n')
     with pytest.raises(witan.InvalidError, match="copy the file again"):
         witan.Client.from_context()
+
+
+RENEWAL = """
+import os, pathlib, witan
+file = pathlib.Path("shop.context")
+client = witan.Client.from_context(file)
+new = pathlib.Path("new.context").read_text()
+for text in (new[:-9], new.replace("example.net", "example.org"), new.replace('"shop"', '"other"')):
+    file.write_text(text)
+    try:
+        client.put("/shop/a", "wrong")
+    except witan.Error as error:
+        print(error, flush=True)
+file.write_text(new)
+child = os.fork()
+client.put("/shop/parent" if child else "/shop/child", "1")
+if child:
+    os.waitpid(child, 0)
+"""
+
+
+def test_client_and_its_child_take_only_a_whole_context_of_their_cluster_and_user(tmp_path):
+    with machines.network_in(tmp_path) as network:
+        cluster = Recommended(network)
+        app = with_package(cluster.grant("shop", "--write", "/shop/"))
+        cluster.operator.witan("grant", "shop", "--renew", "--file", app.folder / "new.context")
+        output = app.execute(sys.executable, "-c", RENEWAL).stdout
+        assert re.search("copy the file again.*other endpoints.*another user", output, re.S), output
+        assert app.witan("get", "/shop/child") == app.witan("get", "/shop/parent") == "1"

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "api/agent/access.h"
+#include "api/agent/context_token.h"
 #include "api/agent/forwarder.h"
 #include "api/agent/local_store.h"
 #include "api/agent/lookups.h"
@@ -48,7 +49,7 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
         access_(
             directory_, {link_, answers_}, options_.registry, [this] { server_->review_access(); }, log_),
         guarded_(loop_, options_.guarded_services, options_.guard, log_),
-        forwarder_(loop_, {link_, answers_, access_, guarded_}, options_.registry.memory),
+        forwarder_(loop_, {link_, answers_, access_, guarded_}, options_.registry),
         lookups_(loop_, {link_, answers_, access_, guarded_}, options_.registry, rng_.fork("dns")),
         dialer_(std::move(environment.parts.dialer)),
         recursion_({loop_, lookups_, dialer_.get(), options_.registry.dns}, rng_.fork("recursion"), log_),
@@ -77,6 +78,8 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
     presence_.emplace(Presence::Parts{loop_, live, link_, *publisher_, saved_, access_, signer_}, options_.peer_ports,
                       log_);
     if (options_.learns_datacenter) presence_->learn_datacenter(std::bind_front(&ClientAgent::set_datacenter, this));
+    if (!options_.token_source.settings.empty())
+      context_token_.emplace(ContextToken::Parts{loop_, access_, link_, *presence_}, options_.token_source, log_);
     if (options_.certificate_path.empty()) return {};
     OwnCertificate::Options own{options_.certificate_path, options_.registry.name, options_.certificate_hosts,
                                 [this] { return access_.agent_token(); }};
@@ -192,6 +195,7 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
   std::optional<Publisher> publisher_;
   std::optional<Presence> presence_;
   std::optional<OwnCertificate> certificate_;
+  std::optional<ContextToken> context_token_;
 };
 
 }  // namespace

@@ -6,6 +6,7 @@
 //   DNS         -> Lookups   -+--------------------------------------+
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -17,6 +18,13 @@
 #include "services/registry/guard.h"
 
 namespace witan::agent {
+
+// The context from which an agent has a token.
+struct TokenSource {
+  std::string token;
+  std::vector<std::string discovery::AclOptions::*> settings;  // that have this token; empty: there is no source
+  std::function<Result<std::string>()> read;                   // returns the token that the file has now
+};
 
 struct AgentOptions {
   // check_definitions() must accept these options, which must have `own_node` and `client_agent`.
@@ -30,6 +38,7 @@ struct AgentOptions {
   std::vector<std::string> guarded_services{};  // see GuardedLists
   registry::GuardRule guard{};
   bool learns_datacenter = false;  // the datacenter of the members replaces that of `registry`
+  TokenSource token_source{};
 };
 
 // All references must outlive the agent. The worker must have no task left when the disk ends.

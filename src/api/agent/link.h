@@ -59,6 +59,10 @@ class Link {
   // Sends a report to the present member if it has a leader, or else to the next member, which replaces the present
   // one if its answer is better. One probe runs at a time; a new one drops the last one.
   void probe(const Blob& report, Done done);
+  // Leaves the present member, so that later requests use new connections.
+  void reconnect(const std::string& reason) {
+    if (member_) lose(member_->address().text() + ": " + reason);
+  }
   // The time to wait before the next probe while there is no leader.
   Duration search_pause();
   // Replaces the addresses that are tried besides the seeds.

@@ -118,6 +118,25 @@ Api::~Api() = default;
 
 void Api::set_user(User user) { login_ = std::make_unique<Login>(loop_, channel_, std::move(user)); }
 
+void Api::set_token(std::string token) {
+  fixed_token_ = std::move(token);
+  ++fixed_tokens_;
+  channel_.set_common_headers({{"token", fixed_token_}});
+}
+
+void Api::renew_from(SecretSource source) {
+  if (login_ != nullptr) return login_->renew_from(std::move(source));
+  token_source_ = std::move(source);
+}
+
+void Api::renew_token(const Error& error) {
+  if (!token_source_ || !Login::is_refusal(error)) return;
+  Result<std::string> present = token_source_();
+  if (!present || *present == fixed_token_) return;
+  channel_.leave();  // so that the authorities which came with the token check the server
+  set_token(*std::move(present));
+}
+
 // ---- Requests -----------------------------------------------------------------------------------
 
 void Api::range(const RangeRequest& request, Duration timeout, Done<RangeResponse> done) {
@@ -300,10 +319,8 @@ void Api::attempt(Call call) {
 }
 
 void Api::send(Call call) {
-  if (login_ != nullptr) {
-    call.token = login_->token();
-    call.anonymous = !login_->has_token();
-  }
+  call.token = login_ != nullptr ? login_->token() : fixed_tokens_;
+  call.anonymous = login_ != nullptr && !login_->has_token();
   call.sent = loop_.now();
   const Duration rest = call.deadline - call.sent;
   const Duration span = call.kind == Kind::Repeatable ? std::min(rest, std::max(rest / 2, kShortestAttempt)) : rest;
@@ -330,6 +347,8 @@ void Api::on_result(Call call, RpcResult result) {
   if (call.demanded_leader && result.error == kNoLeaderError) return pass_member(std::move(call));
   Error error = error_of(result);
   if (needs_login(call, error)) return log_in_again(std::move(call), std::move(error));
+  renew_token(error);
+  if (token_source_ && Login::is_refusal(error) && call.token != fixed_tokens_) return attempt(std::move(call));
   const bool lacks_right =
       error.code == Code::Refused && Login::is_denial(error) && !is_optional_probe(call.path, call.request);
   if (lacks_right) {

@@ -69,6 +69,12 @@ class Api {
 
   // Authenticates all requests as `user`. Must be called before the first request.
   void set_user(User user);
+  // The same for a login token or the secret of a Consul token, instead of a user.
+  void set_token(std::string token);
+  // Sets the source of a new password or token. Must follow set_user() or set_token().
+  void renew_from(SecretSource source);
+  // Asks that source if `error` rejects the token of set_token(). Later requests then carry the source's token.
+  void renew_token(const Error& error);
 
   void range(const RangeRequest& request, Duration timeout, Done<RangeResponse> done);
   void put(const PutRequest& request, Duration timeout, Done<PutResponse> done);
@@ -195,6 +201,9 @@ class Api {
   uint64_t last_held_ = 0;
   bool reading_revision_ = false;
   std::unique_ptr<Login> login_;
+  std::string fixed_token_;    // of set_token()
+  uint64_t fixed_tokens_ = 0;  // the number of fixed_token_
+  SecretSource token_source_;  // null with login_
   Troubles troubles_{loop_};
   Resumption resumption_;
   const std::unique_ptr<WatchStream> watch_stream_;

@@ -59,6 +59,13 @@ void Login::on_answer(const RpcResult& result) {
     needs_leader_ = true;
     return ask();
   }
+  Result<std::string> present = user_.password;
+  if (result.error == kWrongPassword && source_) present = source_();
+  if (present && *present != user_.password) {
+    user_.password = *present;
+    channel_.leave();  // so that the authorities which came with the password check the server
+    return ask();
+  }
   AuthenticateResponse response;
   has_token_ = result.ok() && decode(result.message, response) && !response.token.empty();
   if (has_token_) channel_.set_common_headers({{"token", response.token}});
@@ -69,6 +76,7 @@ void Login::on_answer(const RpcResult& result) {
     needs_leader_ = false;
   } else {
     outcome = failure_of(result);
+    if (!present) outcome.error().message += "; " + present.error().message;
   }
   std::vector<uint64_t> waits;
   for (const auto& [wait, done] : waits_) waits.push_back(wait);

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <utility>
 
 #include "client/connection/channel.h"
 #include "foundation/base/function.h"
@@ -19,6 +20,9 @@ struct User {
   std::string password;
 };
 
+// Returns the present password or token, after a server has rejected the last one. The error says why there is none.
+using SecretSource = Function<Result<std::string>()>;
+
 // Exchanges the password for a token, and adds the token to all later calls of the channel. A token expires after some
 // minutes or when a member restarts. The server then rejects the next request, and a new token is needed.
 class Login {
@@ -27,6 +31,9 @@ class Login {
   Login(env::Loop& loop, Channel& channel, User user);
   Login(const Login&) = delete;
   Login& operator=(const Login&) = delete;
+
+  // Later rejections of the password are final only if `source` has no other password.
+  void renew_from(SecretSource source) { source_ = std::move(source); }
 
   // Whether requests can be sent: the channel has a token, or authentication is disabled.
   bool ready() const { return ready_; }
@@ -58,7 +65,8 @@ class Login {
 
   env::Loop& loop_;
   Channel& channel_;
-  const User user_;
+  User user_;
+  SecretSource source_;  // may be null
   bool ready_ = false;
   bool has_token_ = false;  // implies ready_
   bool asking_ = false;

@@ -106,6 +106,36 @@ TEST_F(LoginTest, WrongPasswordIsFinal) {
   EXPECT_EQ(end->error.code, Code::Invalid);
 }
 
+TEST_F(LoginTest, OnlyARejectedPasswordIsRenewed) {
+  Result<std::string> in_file = "stale";
+  client_.api.renew_from([&in_file] { return in_file; });
+  enable();
+  EXPECT_TRUE(put("a"));
+  in_file = Error{Code::Invalid, "the file is damaged"};
+  change_password();
+  EXPECT_TRUE(put("a").error().message.ends_with("; the file is damaged"));
+  in_file = "other";
+  EXPECT_TRUE(put("a"));
+  EXPECT_EQ(client_.network.connections_made(), 2);
+}
+
+TEST_F(LoginTest, RejectedTokenIsRenewedForAllOpenCalls) {
+  enable();
+  etcd_.end_tokens();
+  TestClient other(loop_, etcd_, 2);
+  other.api.set_token("token.1");
+  other.api.renew_from([]() -> Result<std::string> { return "token.2"; });
+  int done = 0;
+  const auto count = [&done](const Result<PutResponse>& response) { done += response ? 1 : 100; };
+  for (int i = 0; i < 3; ++i) other.api.put({.key = "a", .value = "v"}, seconds(5), count);
+  loop_.run_for(seconds(1));
+  EXPECT_EQ(done, 3);
+  etcd_.end_tokens();
+  other.api.put({.key = "a", .value = "v"}, seconds(5), count);
+  loop_.run_for(seconds(1));
+  EXPECT_EQ(done, 103);
+}
+
 TEST_F(LoginTest, ClusterWithoutAuthenticationNeedsNoToken) {
   EXPECT_TRUE(put("a"));
   etcd_.require_password({.name = "root", .password = "secret"});  // switched on while clients are connected

@@ -202,6 +202,7 @@ void WatchStream::refuse(WatchId id, const Error& error) {
   if (found == watchers_.end()) return;
   Watcher& watcher = *found->second.watcher;
   remove(id);
+  api_.renew_token(error);
   api_.troubles().on_refusal(error);
   watcher.on_refused(error);
 }

@@ -1,6 +1,8 @@
 #include <string>
 
+#include "client/library/access.h"
 #include "client/library/context_options.h"
+#include "client/library/engine.h"
 #include "witan/context.h"
 
 namespace witan {
@@ -14,7 +16,7 @@ Result<Client> connect_with_context(const std::string& context) {
   const os::Context found = TRY(contexts.read(reference));
   const ClientOptions options = TRY(library::options_of(found));
   Client client(found.text.get("endpoints"), options);
-  if (options.user.empty() && !found.text.get("token").empty()) library::use_token(client, found.text.get("token"));
+  library::Access::engine(client)->post([found](client::Api& api) { library::follow_context(api, found); });
   return client;
 }
 

@@ -1,12 +1,9 @@
 #include "client/library/context_options.h"
 
 #include <string>
-#include <utility>
 
 #include <fmt/format.h>
 
-#include "client/library/access.h"
-#include "client/library/engine.h"
 #include "foundation/wire/json.h"
 
 namespace witan::library {
@@ -21,9 +18,11 @@ Result<ClientOptions> options_of(const os::Context& context) {
   return fail(Code::Invalid, fmt::format("cannot use the context {}: expected a timeout such as 5s", context.path));
 }
 
-void use_token(const Client& client, std::string token) {
-  Access::engine(client)->post(
-      [token = std::move(token)](client::Api& api) { api.channel().set_common_headers({{"token", token}}); });
+void follow_context(client::Api& api, const os::Context& context) {
+  const bool has_user = !context.login().empty();
+  if (!has_user && context.text.get("token").empty()) return;
+  if (!has_user) api.set_token(context.text.get("token"));
+  api.renew_from([context, has_user] { return context.renewed(has_user ? "password" : "token"); });
 }
 
 }  // namespace witan::library

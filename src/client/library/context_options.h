@@ -1,8 +1,7 @@
 // The credentials of a context, as a Client takes them.
 #pragma once
 
-#include <string>
-
+#include "client/connection/api.h"
 #include "foundation/os/files/contexts.h"
 #include "witan/client.h"
 
@@ -11,7 +10,7 @@ namespace witan::library {
 // Error: Invalid, for the timeout.
 Result<ClientOptions> options_of(const os::Context& context);
 
-// Adds a login token or the secret of a Consul token to all later requests of a client without a user.
-void use_token(const Client& client, std::string token);
+// Makes `api` read the file again whenever a server rejects the password, or without a user the token. Sets that token.
+void follow_context(client::Api& api, const os::Context& context);
 
 }  // namespace witan::library

@@ -123,6 +123,25 @@ Result<wire::Http1Answer> send_to_cluster(const ConsulClient& client, wire::Http
   return fail(Code::Unknown, answer.error().message);
 }
 
+Result<wire::Http1Answer> send_with_token(const ConsulClient& client, const std::string& token, wire::Http1Call call,
+                                          Duration timeout) {
+  if (!token.empty()) call.set_default("X-Consul-Token", token);
+  return send_to_cluster(client, std::move(call), timeout);
+}
+
+// A request with an unknown token was not applied, so a write can be repeated, too.
+Result<wire::Http1Answer> send_with_renewal(const ConsulClient& client, wire::Http1Call call, Duration timeout) {
+  const bool is_renewable = client.renewal != nullptr && client.renewal->covers(client.token);
+  if (!is_renewable) return send_with_token(client, client.token, std::move(call), timeout);
+  const std::string used = client.renewal->latest();
+  Result<wire::Http1Answer> answer = send_with_token(client, used, call, timeout);
+  if (!answer || answer->status != 403) return answer;
+  if (consul_error_kind(consul_error(answer->status, answer->body)) != ConsulErrorKind::AclNotFound) return answer;
+  const std::string fresh = client.renewal->token_after(used);
+  if (fresh == used) return answer;
+  return send_with_token(client, fresh, std::move(call), timeout);
+}
+
 }  // namespace
 
 ConsulUrl::ConsulUrl(std::string_view path) : text_("/v1/" + wire::url_encode(path, "/")) {}
@@ -142,8 +161,7 @@ Result<ConsulAnswer> ConsulClient::call(std::string_view method, ConsulUrl url, 
   if (!datacenter.empty()) url.with("dc", datacenter);
   if (stale) url.with("stale");
   wire::Http1Call request{.method = std::string(method), .url = {.target = url.text()}, .body = std::string(body)};
-  if (!token.empty()) request.set_default("X-Consul-Token", token);
-  wire::Http1Answer received = TRY(send_to_cluster(*this, std::move(request), timeout + url.wait()));
+  wire::Http1Answer received = TRY(send_with_renewal(*this, std::move(request), timeout + url.wait()));
   const uint64_t index = std::strtoull(std::string(received.header("x-consul-index")).c_str(), nullptr, 10);
   ConsulAnswer answer{.status = received.status, .index = index, .body = std::move(received.body)};
   answer.is_filtered = received.header("x-consul-results-filtered-by-acls") == "true";

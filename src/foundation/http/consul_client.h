@@ -13,6 +13,7 @@
 #include "foundation/base/time.h"
 #include "foundation/env/address.h"
 #include "foundation/http/chosen_server.h"
+#include "foundation/http/token_renewal.h"
 #include "foundation/os/tls_client.h"
 
 namespace witan::http {
@@ -67,6 +68,7 @@ struct ConsulClient {
   std::stop_token stop;            // cancels a request
   os::TlsClient tls{};
   std::shared_ptr<ChosenServer> chosen = std::make_shared<ChosenServer>();
+  std::shared_ptr<TokenRenewal> renewal{};  // null: the rejection of `token` is final
 
   // Errors: NotFound for status 404, except in a read of KV entries; Refused for other statuses than 200; Unknown
   // without a complete answer. An answer above 1 GiB is an error.

@@ -133,21 +133,28 @@ void Connection::replace_credentials(const ClientOptions& from, const std::strin
   options.key = from.key;
   options.user = from.user;
   token = new_token;
+  follows_context = false;
 }
 
 Result<Connection> connection_of(const os::Context& context) {
   ClientOptions options = TRY(library::options_of(context));
-  return Connection{context.text.get("endpoints"), std::move(options), context.text.get("token"), context};
+  return Connection{context.text.get("endpoints"), std::move(options), context.text.get("token"), context, true};
+}
+
+void complete_credentials(client::Api& api, const Connection& connection) {
+  if (connection.context && connection.follows_context) return library::follow_context(api, *connection.context);
+  if (!connection.token.empty() && connection.options.user.empty()) api.set_token(connection.token);
 }
 
 Client connect(const Connection& connection) {
   Client client(connection.endpoints, connection.options);
-  if (!connection.token.empty() && connection.options.user.empty()) library::use_token(client, connection.token);
+  library::Access::engine(client)->post([connection](client::Api& api) { complete_credentials(api, connection); });
   return client;
 }
 
 int run(const ClientCommand& command) {
   const Client client = connect(command.connection);
+  if (command.keep_trying) keep_trying(client);
   const Watch troubles = print_troubles(client, command.connection);
   return std::visit([&](const auto& action) { return act(client, command, action); }, command.action);
 }

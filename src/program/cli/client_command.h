@@ -12,6 +12,10 @@
 #include "program/cli/subcommand.h"
 #include "witan/client.h"
 
+namespace witan::client {
+class Api;
+}
+
 namespace witan::cli {
 
 // The exit codes of all commands. The text for users is in program/main/client_commands.cc.
@@ -34,6 +38,7 @@ struct Connection {
   ClientOptions options{};
   std::string token{};  // a login token or the secret of a Consul token; unused if `options` has a user
   std::optional<os::Context> context{};  // from which the values come
+  bool follows_context = false;          // the credentials are those of `context`, and are renewed from its file
 
   // Replaces all credentials. A connection that has had TLS only because of its certificate keeps TLS.
   void replace_credentials(const ClientOptions& from, const std::string& new_token);
@@ -44,6 +49,8 @@ struct Connection {
 
 // Error: Invalid.
 Result<Connection> connection_of(const os::Context& context);
+// Sets the token and the renewal of the credentials. `api` must have the user of `connection` already.
+void complete_credentials(client::Api& api, const Connection& connection);
 
 struct Get {
   std::string key;
@@ -89,6 +96,7 @@ struct ClientCommand {
   Connection connection{};
   bool json = false;  // print objects of JSON, one a line
   std::variant<Get, Put, Delete, WatchKeys, Hold, Observe, RunSubcommand> action{};
+  bool keep_trying = false;  // see program/cli/keep_trying.h
 };
 
 // Runs the command and returns the exit code of the process. Called once, on the main thread, before other threads are

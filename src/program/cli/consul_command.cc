@@ -160,7 +160,7 @@ constexpr ConsulCommand kConsulCommands[] = {
      consul_kv_put},
     {"leave", "", "Remove the agent from the cluster, and end it.", "", consul_leave},
     {"lock", "PREFIX PROGRAM...", "Run a program while a lock is held; -n allows several holders.",
-     "n=N name=TEXT timeout=DURATION try=DURATION monitor-retry=N child-exit-code pass-stdin shell verbose",
+     "n=N name=TEXT timeout=DURATION try=DURATION monitor-retry=N child-exit-code pass-stdin shell verbose keep-trying",
      consul_lock},
     {"login", "", "Exchange a JWT for a token, and write its secret to a file.",
      "method=NAME type=jwt bearer-token-file=FILE token-sink-file=FILE meta=KEY=VALUE", consul_login},
@@ -193,7 +193,7 @@ constexpr ConsulCommand kConsulCommands[] = {
     {"version", "", "Print the release of Consul that Witan follows.", "format=pretty|json", consul_version},
     {"watch", "[PROGRAM...]", "Run a program after each change of some data; without a program, print the data.",
      "type=key|keyprefix|services|nodes|service|checks|event key=KEY prefix=PREFIX service=NAME tag=TAG "
-     "passingonly=true|false state=STATE name=EVENT filter=EXPRESSION shell",
+     "passingonly=true|false state=STATE name=EVENT filter=EXPRESSION shell keep-trying",
      consul_watch},
 };
 

@@ -1,6 +1,7 @@
 #include "program/cli/consul_flags.h"
 
 #include <cstdlib>
+#include <memory>
 #include <string>
 
 #include <absl/strings/ascii.h>
@@ -10,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "client/library/client_config.h"
+#include "foundation/os/boot_time.h"
 #include "foundation/os/input_file.h"
 #include "program/cli/connection_advice.h"
 #include "program/cli/status.h"
@@ -98,10 +100,40 @@ Result<Connection> consul_connection_of(const GoFlags& flags, os::Context contex
   return connection;
 }
 
+// Consul's API has no passwords, but accepts the token of a login at etcd's.
+Result<std::string> log_in_for_consul(const Connection& connection, const std::string& login) {
+  const library::ClientConfig etcd = TRY(library::parse_client_config(connection.endpoints, connection.options));
+  const os::TlsClient tls = TRY(os::TlsClient::load_for_grpc(etcd.certificates));
+  return token_for_status(etcd.endpoints, tls, login);
+}
+
+Function<Result<std::string>()> consul_token_source(const Connection& connection, const os::Context& context) {
+  if (!connection.token.empty()) return [context] { return context.renewed("token"); };
+  // Each login returns another token, so a server that rejects all of them would cause a tight loop.
+  return [connection, context, next_login = Instant()]() mutable -> Result<std::string> {
+    if (os::boot_now() < next_login) return fail(Code::Unavailable, "the last login was a moment ago");
+    next_login = os::boot_now() + seconds(1);
+    const std::string password = TRY(context.renewed("password"));
+    return log_in_for_consul(connection, context.text.get("user") + ':' + password);
+  };
+}
+
+// Starts without a server or a valid password. The first request has an unknown token, whose rejection causes the
+// login.
+Result<ConsulClient> client_with_late_login(const Connection& connection, const os::Context& context) {
+  Connection before_login = connection;
+  before_login.token = "not-logged-in";
+  ConsulClient client = TRY(consul_client_of(before_login));
+  client.renewal = std::make_shared<http::TokenRenewal>(client.token, consul_token_source(connection, context));
+  return client;
+}
+
 Result<ConsulClient> read_client_of_context(const GoFlags& flags, const os::Context& context) {
   const std::string token = TRY(token_beside_context(flags));
   const Connection connection = TRY(consul_connection_of(flags, context, token));
-  ConsulClient client = TRY(consul_client_of(connection));
+  const bool logs_in = connection.follows_context && connection.token.empty() && !connection.options.user.empty();
+  ConsulClient client = TRY(logs_in && flags.is_on("keep-trying") ? client_with_late_login(connection, context)
+                                                                  : consul_client_of(connection));
   client.datacenter = flags.text("datacenter");
   client.stale = flags.is_on("stale");
   return client;
@@ -121,11 +153,11 @@ Result<ConsulClient> consul_client_of(const Connection& connection) {
   ConsulClient client{.servers = consul.endpoints, .token = connection.token};
   if (client.token.find_first_of("\r\n") != std::string::npos) return fail(Code::Invalid, "the token has a line break");
   client.tls = TRY(os::TlsClient::load(consul.certificates, {}));
-  if (!client.token.empty() || connection.options.user.empty()) return client;
-  // Consul's API has no passwords, but accepts the token of a login at etcd's.
-  const library::ClientConfig etcd = TRY(library::parse_client_config(connection.endpoints, connection.options));
-  const os::TlsClient tls = TRY(os::TlsClient::load_for_grpc(etcd.certificates));
-  client.token = TRY(token_for_status(etcd.endpoints, tls, connection.options.user));
+  if (client.token.empty() && !connection.options.user.empty())
+    client.token = TRY(log_in_for_consul(connection, connection.options.user));
+  if (connection.follows_context && !client.token.empty())
+    client.renewal =
+        std::make_shared<http::TokenRenewal>(client.token, consul_token_source(connection, *connection.context));
   return client;
 }
 
@@ -136,7 +168,8 @@ std::string advice_for_consul(const GoFlags& flags, const ConsulClient& client, 
   Connection connection{.token = client.token};
   if (const Result<os::Context> context = contexts.read(consul_context_of(flags, contexts).value_or(""))) {
     // The token file is not read again, because the file may be a pipe.
-    const std::string given = client.token == context->text.get("token") ? "" : client.token;
+    const std::string given =
+        client.renewal != nullptr || client.token == context->text.get("token") ? "" : client.token;
     connection = consul_connection_of(flags, *context, given).value_or(connection);
   }
   std::string refusal = advice_for_refusal(connection, error, kWords);

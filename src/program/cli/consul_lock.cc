@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "foundation/http/consul_error.h"
 #include "foundation/os/loop.h"
 #include "foundation/os/pause.h"
 #include "foundation/wire/json.h"
@@ -19,6 +20,7 @@
 #include "program/cli/program.h"
 #include "program/cli/signal_queue.h"
 #include "program/cli/terminal.h"
+#include "program/cli/until_signal.h"
 
 namespace witan::cli {
 namespace {
@@ -27,6 +29,7 @@ constexpr Duration kLockSessionTtl = seconds(15);
 constexpr Duration kLockRenewal = seconds(2);  // between renewals, and the timeout of a renewal
 constexpr Duration kLockNotice = seconds(5);   // from SIGTERM to SIGKILL
 constexpr Duration kLockTick = milliseconds(20);
+constexpr char kLockFailed[] = "Lock acquisition failed";
 constexpr char kLockNotAcquired[] = "Shutdown triggered or timeout during lock acquisition";
 
 ConsulClient stoppable(ConsulClient client, std::stop_token stop) {
@@ -85,7 +88,7 @@ class LockMonitor {
 
  private:
   void run(const ConsulClient& client) {
-    const Result<bool> acquired = in_context("Lock acquisition failed", acquire(client));
+    const Result<bool> acquired = in_context(kLockFailed, acquire(client));
     if (!acquired.value_or(false)) {
       error_ = acquired ? Error{Code::Timeout, kLockNotAcquired} : acquired.error();
       phase_ = Phase::Failed;
@@ -177,7 +180,7 @@ Result<int> run_with_lock(const RenewedSession& session, const LockMonitor& moni
   }
   if (monitor.phase() == LockMonitor::Phase::Failed) return monitor.error();
   if (monitor.phase() == LockMonitor::Phase::Lost || session.valid_until() <= session.now()) {
-    return fail(Code::Refused, "Lock acquisition failed: the lock was lost before the start of the program");
+    return fail(Code::Refused, fmt::format("{}: the lock was lost before the start of the program", kLockFailed));
   }
   if (flags.is_on("verbose")) print_line("Starting handler");
   const Duration limit = session.valid_until() - session.now();
@@ -185,6 +188,38 @@ Result<int> run_with_lock(const RenewedSession& session, const LockMonitor& moni
   const std::optional<int> code = supervise(*program, session, monitor);
   if (code.value_or(0) != 0) std::fprintf(stderr, "Error running handler: exit status %d\n", *code);
   return flags.is_on("child-exit-code") && code != 0 ? 2 : 0;
+}
+
+struct LockRequest {
+  std::string prefix;
+  Instant deadline;
+  const GoFlags& flags;
+};
+
+// One attempt with a session of its own. Until `signals` exists, a signal ends the process at once.
+Result<int> lock_once(const env::Loop& clock, const ConsulClient& client, const LockRequest& request,
+                      std::optional<SignalQueue>& signals) {
+  const GoFlags& flags = request.flags;
+  const Instant start = clock.now();
+  ConsulClient creator = client;
+  if (signals) creator.timeout = kLockNotice;  // because a signal waits for this request
+  const std::string id = TRY(in_context(kLockFailed, create_lock_session(creator, flags)));
+  if (!signals) signals.emplace();  // before the threads, which inherit the signal mask
+  const RenewedSession session(clock, client, id, start);
+  Contender contender(request.prefix, flags.number("n", 1), id);
+  const Result<int> code =
+      run_with_lock(session, LockMonitor(clock, client, contender, request.deadline, flags.number("monitor-retry", 3)),
+                    flags, *signals);
+  // Also after a failure, because a session that ends with a lock starts a lock-delay.
+  const Result<> released = in_context("Lock release failed", contender.release(client));
+  if (signals->interrupted()) signals->end_by_interrupt();
+  if (code && !released) return released.error();
+  return code;
+}
+
+// Whether the program has not started, and the request itself is not at fault.
+bool may_lock_later(const Error& error) {
+  return error.message.starts_with(kLockFailed) && error.code != Code::Invalid && http::consul_status(error) != 400;
 }
 
 }  // namespace
@@ -202,19 +237,19 @@ Result<int> consul_lock(const ConsulClient& client, const GoFlags& flags) {
   current.stale = false;
   current.timeout = 2 * kLockSessionTtl;
   const os::Loop clock("clock");
-  const Instant start = clock.now();
-  const std::string id = TRY(in_context("Lock acquisition failed", create_lock_session(current, flags)));
-  SignalQueue signals;  // before the threads, which inherit the signal mask
-  const RenewedSession session(clock, current, id, start);
-  Contender contender(prefix, flags.number("n", 1), id);
-  const Instant deadline = *timeout == Duration::zero() ? Instant::never() : start + *timeout;
-  const Result<int> code = run_with_lock(
-      session, LockMonitor(clock, current, contender, deadline, flags.number("monitor-retry", 3)), flags, signals);
-  // Also after a failure, because a session that ends with a lock starts a lock-delay.
-  const Result<> released = in_context("Lock release failed", contender.release(current));
-  if (signals.interrupted()) signals.end_by_interrupt();
-  if (code && !released) return released.error();
-  return code;
+  const LockRequest request{prefix, *timeout == Duration::zero() ? Instant::never() : clock.now() + *timeout, flags};
+  std::optional<SignalQueue> signals;
+  for (std::string shown;;) {
+    Result<int> code = lock_once(clock, current, request, signals);
+    if (code || !flags.is_on("keep-trying") || !may_lock_later(code.error()) || clock.now() >= request.deadline)
+      return code;
+    if (code.error().message != shown) print_error(code.error().message + "; trying again");
+    shown = code.error().message;
+    if (!signals) signals.emplace();
+    const int signal = wait_for_end_signal(*signals, kLockRenewal);
+    if (signals->interrupted()) signals->end_by_interrupt();
+    if (signal != 0) return fail(Code::Timeout, kLockNotAcquired);
+  }
 }
 
 }  // namespace witan::cli

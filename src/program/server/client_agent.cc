@@ -66,6 +66,9 @@ class AgentProcess {
     options.guard = own.guard;
     options.learns_datacenter = own.learns_datacenter;
     options.is_guest = config_.tls.peers.is_guest();
+    if (!own.context_tokens.empty())
+      options.token_source = {options.registry.acl.*own.context_tokens.front(), own.context_tokens,
+                              own.read_context_token};
     if (own.auto_encrypt) {
       options.certificate_path = config_.tls.self_signed.front().certificate;
       options.certificate_hosts = config_.tls.self_signed.front().hosts;

@@ -102,9 +102,14 @@ Result<> apply_agent_context(Config& config, const ConfigSources& sources) {
   if (!config.tls.upstream && (files.has_authorities() || !files.certificate.empty())) config.tls.upstream = files;
   const Parsed<void> named = set_agent_endpoints(config, context.text.get("endpoints"));
   if (!named) return fail(Code::Invalid, named.error());
-  for (std::string* const token : {&config.consul.options.acl.agent_token, &config.consul.options.acl.dns_token}) {
-    if (token->empty()) *token = context.text.get("token");
+  if (context.text.get("token").empty()) return {};
+  for (const auto setting : {&discovery::AclOptions::agent_token, &discovery::AclOptions::dns_token}) {
+    std::string& token = config.consul.options.acl.*setting;
+    if (!token.empty()) continue;
+    token = context.text.get("token");
+    config.client_agent->context_tokens.push_back(setting);
   }
+  config.client_agent->read_context_token = [context] { return context.renewed("token"); };
   return {};
 }
 

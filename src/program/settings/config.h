@@ -130,6 +130,9 @@ struct ClientAgentConfig {
   std::vector<std::string> guarded_services{};
   registry::GuardRule guard{};
   bool learns_datacenter = false;  // see agent::AgentOptions
+  // The settings that have the token of the context, and a function that reads that token again.
+  std::vector<std::string discovery::AclOptions::*> context_tokens{};
+  std::function<Result<std::string>()> read_context_token{};
 };
 
 // How a server of `consul agent` finds its cluster.

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -12,6 +13,9 @@
 #include "services/mesh/identity.h"
 
 namespace witan::proxy {
+
+// Returns the token that replaces a rejected token, or else the rejected token. Null: the token never changes.
+using TokenAfter = std::function<std::string(const std::string& rejected)>;
 
 // Outlives all parts.
 struct Context {
@@ -39,6 +43,7 @@ struct Context {
   bool lost_certificate = false;  // at any time, by a final refusal
   Instant second_begin;
   size_t complaints = 0;
+  TokenAfter token_after{};
 };
 
 }  // namespace witan::proxy

@@ -8,7 +8,6 @@
 #include "foundation/base/printable.h"
 #include "foundation/env/shared_name.h"
 #include "foundation/env/tls_rejection.h"
-#include "foundation/http/consul_error.h"
 #include "foundation/wire/consul_refusal.h"
 #include "foundation/wire/url.h"
 
@@ -61,8 +60,7 @@ void Follower::on_answer(const Result<wire::Http1Answer>& answer) {
     machine_ = env::at_same_machine(context_.servers[server_], exchange_->take_connection()->peer());
   exchange_.reset();
   if (!answer) return finish(fail(Code::Unavailable, answer.error().message));
-  if (context_.token_after && answer->status == 403 &&
-      http::consul_error_kind(http::consul_error(answer->status, answer->body)) == http::ConsulErrorKind::AclNotFound) {
+  if (context_.token_after && answer->status == 403 && answer->body.starts_with("ACL not found")) {
     context_.token = context_.token_after(sent_token_);
     if (context_.token != sent_token_) return timer_.start({}, [this] { ask(); });
   }

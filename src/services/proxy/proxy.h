@@ -43,6 +43,8 @@ struct Options {
   std::string proxy_id;
   std::string sidecar_for;  // the id of an instance
   uint64_t seed = 0;
+  TokenAfter token_after{};
+  bool keeps_trying = false;  // a missing right or registration does not end a starting proxy
 };
 
 class Proxy {
@@ -70,6 +72,7 @@ class Proxy {
   Context context_;
   Function<Result<>(const Credentials&)> use_;
   Handlers handlers_;
+  const bool keeps_trying_;
   std::optional<Plan> plan_;
   Credentials credentials_;
   Phase phase_ = Phase::WithoutCredentials;

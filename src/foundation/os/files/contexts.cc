@@ -25,20 +25,21 @@ constexpr std::string_view kContextFields[] = {"endpoints", "zookeeper", "consul
 constexpr CredentialFormat kContextFormat{"witan-context 1", kContextFields};
 constexpr std::string_view kContextEnding = ".context";
 
-Result<> check_context_addresses(std::string_view list) {
+Result<std::vector<env::Address>> context_addresses(std::string_view list) {
   constexpr std::string_view kScheme = "https://";
+  std::vector<env::Address> addresses;
   while (!list.empty()) {
     const std::string_view item = list.substr(0, list.find(','));
     list.remove_prefix(std::min(list.size(), item.size() + 1));
     const std::string_view url = witan::trimmed(item);
-    TRY(env::parse_address(url.substr(url.starts_with(kScheme) ? kScheme.size() : 0)));
+    addresses.push_back(TRY(env::parse_address(url.substr(url.starts_with(kScheme) ? kScheme.size() : 0))));
   }
-  return {};
+  return addresses;
 }
 
 Result<> check_context(const CredentialText& text) {
   if (text.get("endpoints").empty()) return fail(Code::Invalid, "the endpoints are missing");
-  for (const char* const name : {"endpoints", "zookeeper", "consul"}) TRY(check_context_addresses(text.get(name)));
+  for (const char* const name : {"endpoints", "zookeeper", "consul"}) TRY(context_addresses(text.get(name)));
   if (text.get("user").empty() != text.get("password").empty())
     return fail(Code::Invalid, "user and password must be set together");
   if (text.get("cert").empty() != text.get("key").empty())
@@ -48,6 +49,13 @@ Result<> check_context(const CredentialText& text) {
   if (text.keys.size() > std::min<size_t>(1, text.certificates.size()))
     return fail(Code::Invalid, "expected at most one private key, with its certificate");
   return {};
+}
+
+Result<CredentialText> read_context_file(const std::string& path) {
+  const Result<std::string> bytes = read_whole_file(path, 1);
+  Result<CredentialText> text = bytes ? parse_context(*bytes) : bytes.error();
+  if (!text) return fail(text.error().code, fmt::format("cannot use the context {}: {}", path, text.error().message));
+  return text;
 }
 
 }  // namespace
@@ -64,6 +72,22 @@ CertificateFiles Context::files() const {
 
 std::string Context::login() const {
   return text.get("user").empty() ? "" : text.get("user") + ':' + text.get("password");
+}
+
+// The endpoints identify the cluster, because a rotation changes the authority, and clusters can share an authority.
+Result<std::string> Context::renewed(std::string_view field) const {
+  std::error_code ignored;
+  if (std::filesystem::is_other(path, ignored)) return text.get(field);  // a second read may block for ever
+  const CredentialText now = TRY(read_context_file(path));
+  const auto differs = [this](std::string_view how) {
+    return fail(Code::Invalid, fmt::format("the context {} has {} now: restart the program to use it", path, how));
+  };
+  const std::vector<env::Address> used = TRY(context_addresses(text.get("endpoints")));
+  const std::vector<env::Address> named = TRY(context_addresses(now.get("endpoints")));
+  if (std::ranges::find_first_of(used, named) == used.end()) return differs("other endpoints");
+  if (!text.get("user").empty() && now.get("user") != text.get("user")) return differs("another user");
+  if (now.get(field).empty()) return differs(fmt::format("no {}", field));
+  return now.get(field);
 }
 
 Result<CredentialText> parse_context(std::string_view bytes) {
@@ -109,10 +133,8 @@ Result<Context> Contexts::read(const std::string& reference) const {
                 fmt::format("there is no context {}: see `witan context list`, or write ./{} for a file", reference,
                             reference));
   }
-  const Result<std::string> bytes = read_whole_file(path, 1);
-  Result<CredentialText> text = bytes ? parse_context(*bytes) : bytes.error();
-  if (!text) return fail(text.error().code, fmt::format("cannot use the context {}: {}", path, text.error().message));
-  return Context{reference, path, std::move(*text)};
+  CredentialText text = TRY(read_context_file(path));
+  return Context{reference, path, std::move(text)};
 }
 
 Result<std::string> Contexts::selected() const {

@@ -21,6 +21,10 @@ struct Context {
   std::span<const std::string> authorities() const { return std::span(text.certificates).subspan(text.keys.size()); }
   // "NAME:PASSWORD"; empty without a user.
   std::string login() const;
+  // Reads the file again, and returns the present value of the field "password" or "token". Blocks. A pipe keeps its
+  // value. The authorities may have changed, too, so callers send a new value only over a new connection.
+  // Errors: Io; Invalid, if the file is damaged, lacks the field, or is for another cluster or user now.
+  Result<std::string> renewed(std::string_view field) const;
 
   std::string name;
   std::string path;  // from the root

@@ -1,5 +1,6 @@
 // `consul connect proxy` and `witan proxy`
 #include <cstdlib>
+#include <functional>
 #include <memory>
 #include <utility>
 
@@ -48,6 +49,8 @@ Result<proxy::Plan> plan_of_flags(const GoFlags& flags) {
 
 Result<proxy::Options> proxy_options(const ConsulClient& client, const GoFlags& flags) {
   proxy::Options options{.servers = client.servers, .token = client.token, .seed = os::random_seed()};
+  if (client.renewal) options.token_after = std::bind_front(&http::TokenRenewal::token_after, client.renewal);
+  options.keeps_trying = flags.is_on("keep-trying");
   if (!flags.text("service").empty()) {
     if (!flags.text("sidecar-for").empty() || !flags.text("proxy-id").empty()) {
       return fail(Code::Invalid, "-service excludes -sidecar-for and -proxy-id");
@@ -120,6 +123,7 @@ Result<int> consul_connect_proxy(const ConsulClient& client, const GoFlags& flag
   std::optional<ProxyRegistration> registration;
   if (flags.is_on("register")) {
     registration.emplace(client, *options.plan, flags.text("register-id"), Logger(sink.get(), "proxy"));
+    if (options.keeps_trying) registration->keep_trying();
   }
   TRY(run_proxy(client, std::move(options), registration, *sink));
   return 0;

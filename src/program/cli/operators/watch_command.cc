@@ -68,7 +68,8 @@ Result<int> consul_watch(const ConsulClient& client, const GoFlags& flags) {
     size_t depth = 0;
     return print_text(wire::indent_json(update->json, depth));
   }
-  TRY(in_context("Error querying Consul agent", client.call("GET", ConsulUrl("agent/self"))));
+  if (!flags.is_on("keep-trying"))
+    TRY(in_context("Error querying Consul agent", client.call("GET", ConsulUrl("agent/self"))));
   SignalQueue signals;  // before the thread, which inherits the signal mask
   std::stop_source stop;
   ConsulClient stoppable = client;

@@ -24,6 +24,7 @@
 #include "program/archive/retention.h"
 #include "program/cli/actions.h"
 #include "program/cli/cluster/backup_file.h"
+#include "program/cli/keep_trying.h"
 #include "program/cli/key_text.h"
 #include "program/cli/recovery/archive_reading.h"
 #include "program/cli/recovery/backup_place.h"
@@ -76,7 +77,8 @@ class ArchiveRun {
  public:
   ArchiveRun(const Client& client, const ClientCommand& command, const Arguments& arguments,
              const archive::Folder& folder)
-      : command_(command), arguments_(arguments), folder_(folder), cluster_(client, command.connection),
+      : client_(client), command_(command), arguments_(arguments), folder_(folder),
+        cluster_(client, command.connection),
         archiver_(folder, cluster_,
                   {.full_every = arguments.duration("--full-every", archive::Archiver::Options().full_every),
                    .seed = os::random_seed(),
@@ -111,7 +113,8 @@ class ArchiveRun {
       Result<> result = followed ? collected : followed;
       // Only the first errors can show a wrong argument. Later, the archiver outlasts every outage.
       const bool is_mistake = !result && archiver_.history() == 0 &&
-                              (result.error().code == Code::Refused || result.error().code == Code::Invalid);
+                              (result.error().code == Code::Refused || result.error().code == Code::Invalid) &&
+                              !starts_despite(client_, result.error());
       const bool has_lost_lock = !result && is_bucket && result.error().code == Code::Exists;
       if (!result && (is_once || is_mistake || has_lost_lock)) return result;
       if (is_last && !followed && !archiver_.is_current())
@@ -193,6 +196,7 @@ class ArchiveRun {
                             : printable(text) + '\n');
   }
 
+  const Client& client_;
   const ClientCommand& command_;
   const Arguments& arguments_;
   const archive::Folder& folder_;
@@ -298,6 +302,7 @@ CommandFamily archive_command() {
        false, 50},
       {"--key-file", Kind::Name, kKeyFileHelp, "FILE"},
       {"--once", Kind::Switch, "end as soon as the archive is up to date"},
+      kKeepTrying,
       {"--verify", Kind::Switch, "only check the files"}};
   return {"archive", kSummary, {{"", kSummary, kArchiveHelp, parameters, Subcommand::Program::None, run_archive}}};
 }

@@ -17,6 +17,7 @@
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/connection_advice.h"
+#include "program/cli/keep_trying.h"
 #include "program/cli/terminal.h"
 #include "recipes/mirror/commands/mirror_report.h"
 #include "recipes/mirror/mirror.h"
@@ -48,8 +49,8 @@ struct MirrorEnd {
     Rng rng(os::random_seed());
     channel.emplace(loop, *network, rng.fork("channel"));
     api.emplace(loop, *channel, std::move(config.endpoints), rng.fork("api"));
-    if (!config.user && !connection.token.empty()) channel->set_common_headers({{"token", connection.token}});
     if (config.user) api->set_user(std::move(*config.user));
+    complete_credentials(*api, connection);
     return {};
   }
 
@@ -132,6 +133,7 @@ Result<mirror::Progress> mirror_until_end(const ClientCommand& command, const Ar
                                 .demotes = demotes,
                                 .id = os::random_seed() | 1U};
   client::Api& destination = *process.destination.api;
+  if (command.keep_trying) destination.resumption().keep_trying();
   Result<> result;
   // The end of the session lets the next mirror take over at once.
   const auto end = [&](Result<> ended) {
@@ -232,6 +234,10 @@ int run_mirror(const Client& /*client*/, const ClientCommand& command, const Arg
   if (arguments.has("--to") == arguments.has("--to-context"))
     return fail_usage("--to is required, or --to-context in its place");
   if (arguments.has("--repair") && !arguments.has("--verify")) return fail_usage("--repair needs --verify");
+  for (const std::string_view flag : {"--once", "--verify", "--promote", "--demote"}) {
+    if (command.keep_trying && arguments.has(flag))
+      return fail_usage(fmt::format("--keep-trying does not go with {}", flag));
+  }
   if (arguments.has("--promote")) return run_promotion(command, arguments);
   if (arguments.has("--verify")) return run_verification(command, arguments);
   const bool overwrites = arguments.has("--overwrite") || arguments.has("--demote");
@@ -267,7 +273,8 @@ CommandFamily mirror_command() {
       {"--demote", Kind::Switch, "for a failback: as --overwrite --once, and undo --promote"},
       {"--ttl", Kind::Duration, "the time after which another mirror replaces a silent one (default 10s)", "DURATION",
        false, 1000},
-      {"--metrics-listen", Kind::Name, "serve the lag and other metrics at /metrics", "ADDRESS"}};
+      {"--metrics-listen", Kind::Name, "serve the lag and other metrics at /metrics", "ADDRESS"},
+      kKeepTrying};
   return {
       "mirror", kSummary, {{"", kSummary, kMirrorHelp, std::move(parameters), Subcommand::Program::None, run_mirror}}};
 }
