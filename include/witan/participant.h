@@ -180,7 +180,7 @@ class WITAN_API Participant {
   // offline and all handlers have returned. Errors: Invalid for wrong options; NotFound if the placement does not exist
   // or is removed; Corrupt if its definition is unreadable at the start; Exists if another program has the id for
   // longer than the session's TTL and two seconds; Refused without permissions, during another call of run(), or for a
-  // strict placement; Exhausted without threads or quota.
+  // strict placement; Exhausted without threads or quota. With keep_trying(), waits for permissions and quota.
   Result<> run(const std::stop_token& stop, const TransitionHandler& handler) const;
   // As run(), for replicas that keep data, in any placement.
   Result<> run_with_data(const std::stop_token& stop, const DataTransitionHandler& handler,

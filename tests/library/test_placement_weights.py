@@ -45,6 +45,8 @@ def test_file_sets_many_weights_and_wrong_input_changes_nothing(db):
     for text in ("", "[]", '{"x": {}}', '{"1": {"cpu": -1}}', '{"1": {"cpu": 1.5}}', '{"1": {"cpu": null}}'):
         file.write_text(text)
         db.refuses("weights", f"--file {file}", "--file", code=2)
+    file.write_text('{"6": {"cpu": 1}, "7": {"cpu": 9000.0}}')
+    db.refuses("weights", f"--file {file}", "partition 7", code=2)
     db.refuses("weights", "--set 1:cpu=9 --set 250:cpu=1", "there is no partition 250")
     db.refuses("weights", "--set 1:gpu=1", "there is no dimension gpu")
     db.refuses("weights", "--dimension cpu=1/0", "must be between 1 and")

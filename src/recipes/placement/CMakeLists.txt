@@ -11,7 +11,7 @@ witan_module(
           routed_call.h routes.h partition_view.h testing/programs.h tracking.h
           comparison.h extension_fields.h inquiry_writes.h version_answers.h weights.h number_texts.h ceilings.h
           testing/one_partition.h
-  TESTS holders_test.cc participant_test.cc records_test.cc comparison_test.cc
+  TESTS holders_test.cc participant_test.cc records_test.cc comparison_test.cc resuming_test.cc
   DEPS foundation/base foundation/env foundation/wire client/connection recipes/messaging
   TEST_LIBS witan_fake_etcd
   TEST_DEPS foundation/env/testing

@@ -11,6 +11,7 @@ Controller::Controller(client::Session& session, Keys keys, ControllerOptions op
       timer_(session.api().loop()) {
   // client::Queue enters again by itself as long as it has granted no place.
   listener_ = session.listen({.on_lost = [this](LeaseId) {
+    backoff_.reset();
     if (leads()) enter_later();
   }});
 }
@@ -26,21 +27,29 @@ void Controller::set_definition(const Definition& definition) {
   if (can_plan() != could_plan) can_plan() ? enter() : resign();
 }
 
+// A controller runs from its first definition on, so a full quota never ends a controller.
 void Controller::enter() {
-  ticket_ = session_.queue().enter(keys_.election(), encode(ControllerRecord{.name = options_.name}), Instant::never(),
-                                   [this](const Result<client::Place>& place) { on_elected(place); });
+  ticket_ = session_.queue().enter(
+      keys_.election(), encode(ControllerRecord{.name = options_.name}), Instant::never(),
+      [this](const Result<client::Place>& place) { on_elected(place); }, client::Life::Running);
 }
 
 void Controller::on_elected(const Result<client::Place>& place) {
-  if (!place) return place.error().code == Code::Exhausted ? enter_later() : handlers_.on_error(place.error());
-  backoff_.reset();
+  if (!place) return on_error(place.error());
+  const auto on_end = [this](const Result<>& result) {
+    if (!result) return on_error(result.error());
+    backoff_.reset();
+    enter_later();
+  };
   reconciler_ = std::make_unique<Reconciler>(session_.api(), Reconciler::Basis{keys_, *definition_, *place, options_},
-                                             handlers_, [this](const Result<>& result) {
-                                               if (result) return enter_later();
-                                               resign();
-                                               handlers_.on_error(result.error());
-                                             });
+                                             handlers_, on_end);
   if (handlers_.on_leading) handlers_.on_leading(true);
+}
+
+void Controller::on_error(const Error& error) {
+  if (!session_.closed() && session_.api().resumption().waits(error, client::Life::Running)) return enter_later();
+  resign();
+  handlers_.on_error(error);
 }
 
 void Controller::resign() {

@@ -54,6 +54,8 @@ class Controller {
   void resign();
   // Resigns, and joins again after a pause.
   void enter_later();
+  // Resigns, and then either joins again or calls on_error.
+  void on_error(const Error& error);
 
   client::Session& session_;
   const Keys keys_;

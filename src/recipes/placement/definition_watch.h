@@ -23,10 +23,12 @@ class DefinitionWatch {
   void on_update(const client::CacheUpdate& update);
   void end(const Error& error);
 
+  client::Api& api_;
   const Keys keys_;
   Function<void(const Result<Definition>&)> on_change_;
   std::optional<Definition> known_;
-  Revision created_ = 0;  // of the key
+  Revision created_ = 0;   // of the key
+  uint64_t restores_ = 0;  // Api::restores() when the key was last seen
   bool ended_ = false;
   client::Cache cache_;
 };

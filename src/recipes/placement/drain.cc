@@ -63,6 +63,12 @@ void Drainer::on_read(const Result<Ranges>& ranges) {
   const std::vector<client::KeyValue>& definition = (*ranges)[kDefinitionRead].kvs;
   const std::vector<client::KeyValue>& drain = (*ranges)[kDrainRead].kvs;
   if (definition.empty()) return handlers_.on_end(no_such_placement(keys_));
+  if (restores_ != api_.restores()) {
+    // The backup may be older than the drain, so the drain is written again.
+    restores_ = api_.restores();
+    begun_ = false;
+    next_holders_.reset();
+  }
   if (!begun_) {
     Result<Definition> decoded = decode<Definition>(definition[0].value);
     if (!decoded) return handlers_.on_end(unreadable_definition(keys_, decoded.error()));
@@ -138,7 +144,8 @@ void Drainer::write(Revision definition, Revision over) {
 }
 
 void Drainer::on_error(const Error& error) {
-  if (error.code != Code::Unavailable && error.code != Code::Unknown) return handlers_.on_end(error);
+  if (!api_.resumption().waits(error, begun_ ? client::Life::Running : client::Life::Starting))
+    return handlers_.on_end(error);
   timer_.start(api_.pause(backoff_), [this] { read(); });
 }
 

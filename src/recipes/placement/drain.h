@@ -54,7 +54,8 @@ class Drainer {
   const std::string id_;
   const DrainRecord drain_;
   Handlers handlers_;
-  bool begun_ = false;  // a read has found the drain
+  bool begun_ = false;     // a read has found the drain
+  uint64_t restores_ = 0;  // Api::restores() at the last read
   std::optional<size_t> replicas_;
   Definition definition_;                    // at the beginning of the drain
   bool was_live_ = false;                    // the participant was registered at some read

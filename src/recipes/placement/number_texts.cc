@@ -77,8 +77,11 @@ Result<std::map<int, NamedAmounts>> parse_weights_json(std::string_view text) {
       if (!weight) return fail(Code::Invalid, fmt::format("a weight of partition {} is null", *partition));
     }
     all[static_cast<int>(*partition)] = read_amounts(weights);
+    if (const Result<> read = document.check(); !read) {
+      return fail(Code::Invalid, fmt::format("partition {}: {}; write a weight like 9000, without a point or quotes",
+                                             *partition, read.error().message));
+    }
   }
-  TRY(document.check());
   return all;
 }
 

@@ -13,6 +13,8 @@ constexpr Duration kRegistrationTimeout = seconds(5);
 constexpr Duration kDuplicateCheckInterval = milliseconds(500);
 // After a loss, the participant joins again when its replicas are offline, but at the latest after this time.
 constexpr Duration kRejoinAfter = seconds(1);
+// Refusals that are further apart are no series, because a retry has succeeded between them.
+constexpr Duration kGapOfRefusals = 2 * client::Backoff::kLongest;
 
 }  // namespace
 
@@ -83,27 +85,45 @@ void Participant::stop() {
   if (stop_ != Stop::None) return;
   stop_ = Stop::Requested;
   reconcile_.schedule();
+  // Without the right, the deletion of the registration would delay the end.
+  if (phase_ == Phase::Deregistering && refusals_) return on_deregistered();
   if (phase_ != Phase::Registered) return;
   announce_leaving();
   replicas_->leave();
   hand_over_.start(options_.hand_over, [this] {
     if (phase_ != Phase::Registered) return;
     if (!replicas_->empty()) handlers_.on_notice("the hand-over has not ended in time, so the replicas go offline now");
-    phase_ = Phase::SteppingDown;
-    replicas_->step_down(Reason::Stopped);
-    reconcile_.schedule();
+    step_down();
   });
+}
+
+bool Participant::is_refused() const { return refusals_ && api_.loop().now() - refusals_->last < kGapOfRefusals; }
+
+void Participant::on_refusal(const Error& error) {
+  if (!result_ || !api_.resumption().waits(error, client::Life::Running)) return abort(error);
+  const Instant now = api_.loop().now();
+  refusals_ = {refusals_ && is_refused() ? refusals_->first : now, now};
+  if (stop_ != Stop::None) {
+    for (Replicas* each : all_replicas()) each->give_up_writes();
+    return step_down();
+  }
+  if (phase_ == Phase::Registered && now - refusals_->first >= options_.patience)
+    on_registration_lost("the servers refuse its requests: " + error.message);
 }
 
 void Participant::abort(const Error& error) {
   if (result_) result_ = error;
   stop();
-  reconcile_.schedule();
   // After NotFound, the placement is deleted, and the replicas can still delete their keys. After other errors, their
   // writes may never succeed, and must not delay the end.
   if (error.code != Code::NotFound) {
     for (Replicas* each : all_replicas()) each->give_up_writes();
   }
+  step_down();
+}
+
+void Participant::step_down() {
+  reconcile_.schedule();
   if (replicas_ == nullptr) return;
   phase_ = Phase::SteppingDown;
   replicas_->step_down(Reason::Stopped);
@@ -140,8 +160,11 @@ void Participant::register_id() {
   phase_ = Phase::Registering;
   phase_guard_ = std::make_unique<Guard>();
   duplicate_.reset();
-  ticket_ = session_.queue().enter(keys_.live(options_.id), encode(profile()), Instant::never(),
-                                   [this](const Result<client::Place>& place) { on_registered(place); });
+  // A participant that has run only replaces its earlier key, so its session may use the reserve above the quota.
+  if (life() == client::Life::Running) session_.use_reserve();
+  ticket_ = session_.queue().enter(
+      keys_.live(options_.id), encode(profile()), Instant::never(),
+      [this](const Result<client::Place>& place) { on_registered(place); }, life());
   timer_.start(kDuplicateCheckInterval, [this] { check_for_duplicate(); });
 }
 
@@ -151,22 +174,18 @@ void Participant::on_registered(const Result<client::Place>& place) {
   if (!place) {
     ticket_ = 0;
     phase_ = Phase::Unregistered;
-    // A full storage quota is an error for a new participant. A participant that has run only replaces its earlier key,
-    // so its session may use the reserve above the quota.
-    const bool is_first_registration = place_.lease == 0;
-    if (is_first_registration || place.error().code != Code::Exhausted) return abort(place.error());
-    session_.use_reserve();
-    return timer_.start(api_.pause(backoff_), [this] { register_id(); });
+    return abort(place.error());  // the queue has asked client::Resumption
   }
   if (stop_ != Stop::None) return;
   backoff_.reset();
   phase_ = Phase::Registered;
   place_ = *place;
+  refusals_.reset();
   session_.held_keys().add(place_.key, place_.create_revision, [this] { on_registration_lost("its key was deleted"); });
   replicas_ = std::make_unique<Replicas>(
       session_, keys_, Replicas::Registration{options_.id, place_, options_.profile.storage, ledger_}, *definition_,
       handlers_.replicas,
-      [this](const Result<>& progress) { progress ? reconcile_.schedule() : abort(progress.error()); });
+      [this](const Result<>& progress) { progress ? reconcile_.schedule() : on_refusal(progress.error()); });
   if (handlers_.read_version) {
     const auto is_active = [this](PartitionId partition) {
       return std::ranges::any_of(all_replicas(), [&](const Replicas* each) { return each->is_active(partition); });
@@ -194,13 +213,18 @@ void Participant::check_for_duplicate() {
 void Participant::on_registrations(const client::RangeResponse& registrations) {
   const client::KeyValue& first = *std::ranges::min_element(registrations.kvs, {}, &client::KeyValue::create_revision);
   const Instant now = api_.loop().now();
+  const uint64_t term = registrations.header.raft_term;
   if (!duplicate_ || duplicate_->created != first.create_revision) {
-    duplicate_ = {first.create_revision, now};
+    duplicate_ = {first.create_revision, now, term};
     const bool is_own = first.lease == session_.lease() || first.lease == place_.lease;
     if (is_own) return;
     return handlers_.on_notice(
         fmt::format("the id {} is in use; waiting for the end of that program's lease", options_.id));
   }
+  // The time counts only while the cluster expires leases. A new leader extends them. The hold after a restore keeps
+  // them, and grants this session no lease. The last own registration is no duplicate, however long it lasts.
+  const bool is_own_last = first.create_revision == place_.create_revision && first.lease == place_.lease;
+  if (is_own_last || session_.lease() == 0 || term != duplicate_->term) duplicate_ = {first.create_revision, now, term};
   if (now - duplicate_->seen_since < options_.patience) return;
   const std::string address = decode<Profile>(first.value).value_or(Profile()).address;
   abort({Code::Exists, fmt::format("another program{} has the id {} in {}: stop that program, or choose another id",
@@ -239,7 +263,7 @@ void Participant::announce_leaving() {
   write.require(place_.key, client::Condition::Kind::CreatedAt, place_.create_revision)
       .put(place_.key, encode(last), place_.lease);
   batcher_.add(std::move(write), Instant::never(), [this](const Result<client::Written>& written) {
-    if (!written && is_lasting(written.error())) abort(written.error());
+    if (!written && is_lasting(written.error())) on_refusal(written.error());
     stop_ = Stop::Announced;
     reconcile_.schedule();
   });
@@ -257,8 +281,8 @@ void Participant::deregister() {
   // The session and its lease can outlive the participant, so the deletion of the orders normally has no time limit.
   // The limit applies if no orders are known, if the servers refuse this client, or if the orders end with a lost
   // lease.
-  const bool is_refused = !result_ && is_lasting(result_.error());
-  if (!was_registered || is_refused || !session_.holds(place_.lease))
+  const bool ends_refused = result_ ? stop_ != Stop::None && is_refused() : is_lasting(result_.error());
+  if (!was_registered || ends_refused || !session_.holds(place_.lease))
     timer_.start(kRegistrationTimeout, [this] { on_deregistered(); });
   session_.queue().leave(std::exchange(ticket_, 0), phase_guard_->wrap([this, was_registered] {
     was_registered ? delete_orders() : on_deregistered();
@@ -270,8 +294,10 @@ void Participant::delete_orders() {
   const std::string prefix = keys_.orders(Incarnation{options_.id, place_.create_revision});
   api_.delete_range({.key = prefix, .range_end = client::prefix_end(prefix)}, kRegistrationTimeout,
                     phase_guard_->wrap([this](const Result<client::DeleteRangeResponse>& deleted) {
-                      const bool should_retry = !deleted && (deleted.error().code == Code::Unknown ||
-                                                             deleted.error().code == Code::Unavailable);
+                      const bool should_retry =
+                          !deleted &&
+                          (stop_ == Stop::None ? api_.resumption().waits(deleted.error(), life())
+                                               : client::setback_of(deleted.error()) == client::Setback::Outage);
                       if (!should_retry) return on_deregistered();
                       timer_.start(api_.pause(backoff_), [this] { delete_orders(); });
                     }));

@@ -38,7 +38,7 @@ struct ParticipantOptions {
   std::string id;                                 // must pass check_id()
   Profile profile{};                              // must pass check()
   Duration hand_over = seconds(10);               // between stop() and stepping down without orders
-  Duration patience = seconds(12);                // the longest wait while another process has the id
+  Duration patience = seconds(12);                // the longest wait for the id, or for a right with roles
   std::optional<ControllerOptions> controller{};  // none: does not stand for election
   bool keeps_data = true;                         // false: refuses a strict placement
 };
@@ -74,8 +74,16 @@ class Participant {
  private:
   // The first definition starts the registration and the controller.
   void on_definition(const Result<Definition>& definition);
+  client::Life life() const { return place_.lease == 0 ? client::Life::Starting : client::Life::Running; }
+  // The servers refuse a read or write of the replicas, which repeat it. Aborts, or waits; but leaves the roles to
+  // other participants if the refusals outlast the patience.
+  void on_refusal(const Error& error);
+  // Whether the last refusal is so recent that its retry may still follow.
+  bool is_refused() const;
   // Stops without a hand-over. The first error becomes the result.
   void abort(const Error& error);
+  // Takes the replicas offline without orders.
+  void step_down();
   // Enters the next phase when the replicas are gone, and finally calls on_end.
   void reconcile();
   // The replicas of the present registration, and those of superseded registrations.
@@ -123,8 +131,14 @@ class Participant {
   struct Duplicate {
     Revision created = 0;
     Instant seen_since;
+    uint64_t term = 0;  // of Raft
   };
   std::optional<Duplicate> duplicate_;  // the other registration that has the id
+  struct Refusals {
+    Instant first;
+    Instant last;
+  };
+  std::optional<Refusals> refusals_;  // the latest series, which the participant has waited for
   HandlerLedger ledger_;
   std::vector<std::unique_ptr<Replicas>> superseded_;  // of lost registrations, until they are offline
   std::unique_ptr<Replicas> replicas_;                 // exactly in the phases Registered and SteppingDown

@@ -25,7 +25,8 @@ Reconciler::Reconciler(client::Api& api, Basis basis, ControllerHandlers& handle
                 {.on_change = [this](const client::Event& change) { on_change(change); },
                  .on_current = [this] { pause_ == Pause::UntilChange ? retry() : work_.schedule(); },
                  .on_stale = [this] { end({}); },
-                 .on_error = [this](const Error& error) { end(error); }}) {
+                 .on_error = [this](const Error& error) { end(error); },
+                 .ends_at_refusal = true}) {
   batcher_.use_reserve();  // a full quota must not prevent a failover
 }
 

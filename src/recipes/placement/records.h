@@ -181,7 +181,8 @@ std::string encode(const ControllerRecord& controller);
 template <class Record>
 Result<Record> decode(std::string_view bytes);
 
-// Whether no retry cures the error of a request: permissions are missing, or the password or the request is wrong.
+// Whether the servers have refused the caller or the request itself. The writer passes such an error to its owner,
+// which asks client::Resumption. Other writes are just repeated.
 inline bool is_lasting(const Error& error) { return error.code == Code::Refused || error.code == Code::Invalid; }
 
 Error no_such_placement(const Keys& keys);

@@ -642,7 +642,9 @@ void Replicas::retry_later(PartitionId partition) {
 
 void Replicas::on_write_error(const Error& error) {
   if (error.code == Code::NotFound) session_.check(registration_.lease);
-  if (is_lasting(error)) on_progress_(error);
+  if (!is_lasting(error)) return;
+  holders_denied_ = false;  // other keys are refused, too, so the right to the holders may return with theirs
+  on_progress_(error);
 }
 
 }  // namespace witan::placement

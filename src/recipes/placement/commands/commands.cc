@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "program/cli/keep_trying.h"
 #include "program/cli/subcommand.h"
 #include "recipes/placement/commands/actions.h"
 #include "recipes/placement/commands/spec.h"
@@ -173,7 +174,8 @@ Subcommand placement_join_command() {
                      {"--tag", PlacementKind::Texts, "a tag of this participant; may be repeated", "TAG"},
                      {"--hand-over", PlacementKind::Duration,
                       "longest wait for the controller after a signal (default 10s)", "DURATION"},
-                     {"--no-controller", PlacementKind::Switch, "do not take part in the election of the controller"}},
+                     {"--no-controller", PlacementKind::Switch, "do not take part in the election of the controller"},
+                     kKeepTrying},
       .program = Subcommand::Program::Required,
       .run = join_placement};
 }
@@ -292,7 +294,8 @@ CommandFamily placement_commands() {
       .help = kPlacementControllerHelp,
       .parameters = {kPlacementName,
                      kPlacementTtl,
-                     {"--name", PlacementKind::Name, "the name that `show` prints (default HOST:PID)", "TEXT"}},
+                     {"--name", PlacementKind::Name, "the name that `show` prints (default HOST:PID)", "TEXT"},
+                     kKeepTrying},
       .run = control_placement};
   CommandFamily family{
       .name = "placement",

@@ -9,6 +9,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <utility>
@@ -21,6 +22,7 @@
 #include "foundation/os/programs/job.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
+#include "program/cli/keep_trying.h"
 #include "program/cli/key_text.h"
 #include "program/cli/terminal.h"
 #include "program/cli/until_signal.h"
@@ -175,6 +177,16 @@ ParticipantOptions participant_options(const Arguments& arguments, const std::sh
   return options;
 }
 
+// The first request of a command, which --keep-trying repeats. None: a signal has ended the wait.
+std::optional<Result<PlacementSettings>> await_settings(const Client& client, const std::string& name,
+                                                        SignalQueue& signals) {
+  for (;;) {
+    Result<PlacementSettings> settings = Placement(client, name).settings();
+    if (settings || !starts_despite(client, settings.error())) return settings;
+    if (wait_for_end_signal(signals, seconds(1)) != 0) return std::nullopt;
+  }
+}
+
 }  // namespace
 
 int join_placement(const Client& client, const ClientCommand& command, const Arguments& arguments) {
@@ -185,7 +197,9 @@ int join_placement(const Client& client, const ClientCommand& command, const Arg
   if (const Result<> found = os::find_program(arguments.program[0]); !found) return fail_program(found.error());
   const Result<DimensionAmounts> capacities = placement::parse_amounts(arguments.text("--capacities"));
   if (!capacities) return fail_usage("--capacities: " + capacities.error().message);
-  const Result<PlacementSettings> settings = Placement(client, name).settings();
+  const std::optional<Result<PlacementSettings>> awaited = await_settings(client, name, signals);
+  if (!awaited) return kDone;
+  const Result<PlacementSettings>& settings = *awaited;
   if (!settings) return fail_reading_named(command, task, settings.error());
   const DataOptions data{.storage = arguments.text("--storage")};
   if (settings->durability.strict && data.storage.empty()) {
@@ -220,7 +234,7 @@ int control_placement(const Client& client, const ClientCommand& command, const 
   const std::string name = arguments.text("NAME");
   const std::string task = "control " + one_line_of(name);
   const Placement placement(client, name);
-  if (const Result<PlacementSpec> spec = placement.spec(); !spec) {
+  if (const Result<PlacementSpec> spec = placement.spec(); !spec && !starts_despite(client, spec.error())) {
     return fail_reading_named(command, task, spec.error());
   }
   const auto log = std::make_shared<PlacementLog>(command.json);

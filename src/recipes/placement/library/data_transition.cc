@@ -5,7 +5,7 @@
 #include <mutex>
 #include <utility>
 
-#include "client/connection/range_follower.h"
+#include "client/library/resumption_of.h"
 #include "recipes/placement/library/conversions.h"
 
 namespace witan {
@@ -24,7 +24,7 @@ Result<placement::HolderView> await_holders(Engine& engine, const placement::Par
   while (true) {
     Result<placement::HolderView> view = engine.wait<placement::HolderView>(
         [&](client::Api& api, Done<placement::HolderView> done) { look_up_holders(api, query, std::move(done)); });
-    if (view || !client::is_passing(view.error()) || engine.refusal()) return view;
+    if (view || engine.refusal() || !resumption_of(engine).waits(view.error(), client::Life::Running)) return view;
     pause.wait_for(lock, stop, kLookUpAgainAfter, [] { return false; });
     if (stop.stop_requested()) return view;
   }

@@ -60,7 +60,8 @@ class RouteFeed {
         client::RangeFollower::Handlers{.on_change = [this](const client::Event& change) { on_change(change); },
                                         .on_current = [this] { on_current(); },
                                         .on_stale = [this] { timer_.start(Duration::zero(), [this] { follow(); }); },
-                                        .on_error = [this](const Error& error) { on_error(error); }});
+                                        .on_error = [this](const Error& error) { on_error(error); },
+                                        .ends_at_refusal = true});
   }
 
   void on_change(const client::Event& change) {
@@ -92,6 +93,10 @@ class RouteFeed {
     timer_.start(kFollowRoutesAgain, [this] { follow(); });
     const std::lock_guard lock(table_->mutex_);
     if (table_->routes_ != nullptr) return;
+    if (api_.resumption().waits(error, client::Life::Starting)) {
+      table_->obstacle_ = error.message;
+      return;
+    }
     const bool was_refused = table_->refusal_.has_value();
     table_->refusal_ = error;
     if (was_refused) return;
@@ -112,8 +117,7 @@ class RouteFeed {
 // ---- RouteTable ---------------------------------------------------------------------------------
 
 Result<const placement::Definition*> RouteTable::definition() const {
-  if (routes_ == nullptr)
-    return refusal_.value_or(Error{Code::Unavailable, "the placement is unknown: no server has answered"});
+  if (routes_ == nullptr) return refusal_.value_or(Error{Code::Unavailable, "the placement is unknown: " + obstacle_});
   if (!routes_->definition()) return routes_->definition().error();
   return &*routes_->definition();
 }

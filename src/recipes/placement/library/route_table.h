@@ -45,6 +45,7 @@ class RouteTable {
   std::condition_variable_any changed_;
   std::unique_ptr<placement::Routes> routes_;  // null until a server has answered
   std::optional<Error> refusal_;
+  std::string obstacle_ = "no server has answered";  // why routes_ is null, without a refusal_
   std::vector<std::shared_ptr<Subscriber>> subscribers_;
 };
 
