@@ -122,6 +122,7 @@ void Reconciler::begin_plan() {
                  guard_.wrap([this, job = std::move(job)](const Result<Plan>& plan) {
                    board_.set_plan(job, plan ? plan->layout : job.input.present);
                    record_.problem = plan ? "" : shortened(plan.error().message);
+                   record_.lacks_capacity = plan && !plan->problem.empty();
                    work_.schedule();
                    if (plan) return;
                    replan_.start(kPlanAgainAfter, [this] {

@@ -151,6 +151,7 @@ struct ControllerRecord {
   bool idle = false;           // with weights or a planner of its own: the plan is carried out
   bool tracks_holders = true;  // false in the record of a program that knows no holders
   bool knows_extensions = true;
+  bool lacks_capacity = false;  // the last plan could not place all replicas within the capacities
 
   friend bool operator==(const ControllerRecord&, const ControllerRecord&) = default;
 };
