@@ -188,3 +188,15 @@ def test_server_forwards_dns_while_it_waits_for_its_cluster(make_recommended):
     first.retry(f"{DIG} +noshort +comments n1.node.consul | grep 'status: N'")  # the catalog has taken over
     assert second.address in first.run(f"{DIG} {cluster.seed}")
     first.stop()
+
+
+def test_register_that_keeps_trying_waits_for_its_route(recommended):
+    web = recommended.grant("web", "--register", "web")
+    route = f"unreachable {recommended.members[0].address}"
+    web.site.run(f"ip route add {route}")
+    assert "no route" in web.run("witan register web --port 80 -- true", code=2)
+    web.start("witan register web --port 80 --no-wait --drain 0s --keep-trying -- sleep 600")
+    web.logs("no route")
+    web.site.run(f"ip route del {route}")
+    recommended.operator.retry(f"witan services web | grep {web.address}")
+    web.kill()

@@ -17,6 +17,7 @@
 #include "program/cli/program.h"
 #include "program/cli/status.h"
 #include "program/cli/terminal.h"
+#include "services/discovery/service_health.h"
 #include "witan/exit.h"
 #include "witan/service_policy.h"
 
@@ -45,7 +46,8 @@ Result<std::string> instance_address_of(const ClientCommand& command, const Argu
   if (server.is_loopback()) return std::string("127.0.0.1");
   std::string own = os::own_address_towards(server.host);
   if (!own.empty()) return own;
-  return fail(Code::Invalid, fmt::format("there is no route to {}, so --address must name this machine", server.host));
+  return fail(Code::Unavailable,
+              fmt::format("there is no route to {}, so --address must name this machine", server.host));
 }
 
 Result<Instance> registered_instance_of(const ClientCommand& command, const Arguments& arguments) {
@@ -102,7 +104,9 @@ class RegisteredProgram {
       }
       if (held_signal_ != 0 && library::boot_now() >= drained_at_) program.send(std::exchange(held_signal_, 0));
       const std::optional<int> exit_code = program.ended();
-      if (exit_code) return *exit_code;
+      if (!exit_code) continue;
+      report_crash(*exit_code);
+      return *exit_code;
     }
   }
 
@@ -139,6 +143,15 @@ class RegisteredProgram {
     }
   }
 
+  // The deregistration that follows would otherwise pass for an orderly end of the service.
+  void report_crash(int exit_code) {
+    const bool is_orderly = exit_code == 0 || exit_code == 128 + SIGTERM || exit_code == 128 + SIGINT;
+    if (is_orderly || !registration_) return;
+    registration_->set_health(Health::Critical, fmt::format("{}exit code {}", discovery::kCrashed, exit_code));
+    // Without a server, the lease expires, which counts as a crash, too.
+    [[maybe_unused]] const Result<> stored = registration_->confirm();
+  }
+
   // Callers need a moment to learn of the deregistration, and the program serves them meanwhile.
   void begin_drain(int signal) {
     registration_.reset();
@@ -161,7 +174,20 @@ class RegisteredProgram {
   Instant drained_at_;
 };
 
+// Waits until the cluster's name has an address, and this machine has a route there. Returns false at a signal to end.
+bool await_own_address(const ClientCommand& command, const Arguments& arguments, SignalQueue& signals) {
+  for (bool is_first = true;; is_first = false) {
+    const Result<std::string> address = instance_address_of(command, arguments);
+    if (address || address.error().code != Code::Unavailable) return true;
+    if (is_first) print_error("witan: " + address.error().message + "; the program starts when there is a route");
+    const int signal = signals.wait(kOwnAddressInterval);
+    if (signal == SIGTERM || signal == SIGINT || signal == SIGHUP || signal == SIGQUIT) return false;
+  }
+}
+
 int register_program(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  SignalQueue signals;
+  if (keeps_trying(client) && !await_own_address(command, arguments, signals)) return kDone;
   const Result<Instance> instance = registered_instance_of(command, arguments);
   if (!instance) return fail_usage(instance.error().message);
   const Result<Probe> probe = registered_probe_of(arguments);
@@ -176,8 +202,6 @@ int register_program(const Client& client, const ClientCommand& command, const A
   if (!arguments.has("--address") && env::Address{instance->address}.is_loopback()) {
     print_error("witan: only this machine can reach " + instance->endpoint() + "; --address names another address");
   }
-
-  SignalQueue signals;
 
   const Session session(client, arguments.duration("--ttl", seconds(10)));
   const auto make_registration = [&](const Instance& one) {
