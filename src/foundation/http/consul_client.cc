@@ -84,8 +84,8 @@ std::optional<env::Address> find_server_with_leader(const ConsulClient& client) 
 
 // True for a request such as `consul leave`, which must not go to a healthy server in place of the named one.
 bool is_about_the_server(std::string_view target) {
-  constexpr std::string_view kRoutes[] = {"/v1/agent/leave",  "/v1/agent/reload", "/v1/agent/maintenance",
-                                          "/v1/agent/token/", "/v1/agent/join/",  "/v1/agent/self"};
+  constexpr std::string_view kRoutes[] = {"/v1/agent/leave", "/v1/agent/reload", "/v1/agent/maintenance",
+                                          "/v1/agent/token/", "/v1/agent/join/"};
   return std::ranges::any_of(kRoutes, [&](std::string_view route) { return target.starts_with(route); });
 }
 

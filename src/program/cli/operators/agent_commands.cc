@@ -44,8 +44,10 @@ Result<int> consul_event(const ConsulClient& client, const GoFlags& flags) {
 }
 
 Result<int> consul_info(const ConsulClient& client, const GoFlags& /*flags*/) {
+  ConsulClient named = client;
+  named.stale = true;  // so that a server without a leader answers, and no other server in its place
   const wire::JsonDocument document(
-      TRY(in_context("Error querying agent", client.call("GET", ConsulUrl("agent/self")))).body);
+      TRY(in_context("Error querying agent", named.call("GET", ConsulUrl("agent/self")))).body);
   std::map<std::string, wire::TextMap> stats;
   for (const auto& [section, values] : document.root()["Stats"].fields()) stats.emplace(section, values.text_map());
   TRY(document.check());
