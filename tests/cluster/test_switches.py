@@ -28,7 +28,7 @@ WORDS = {
 }
 # One short run cannot show the effect of these switches, or `true` is also their default.
 ALIKE = ("lock .*|watch -shell|connect proxy -log-json|intention (create -allow|match -destination)|tls ca create .*"
-         "|.* create -no-merge")
+         "|.* create -no-merge|.* -keep-trying")
 
 
 @pytest.fixture

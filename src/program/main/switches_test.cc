@@ -102,6 +102,7 @@ States states_of(const config::Config& config) {
 States states_of(const cli::ClientCommand& command, const std::string& name) {
   const auto* const action = &command.action;
   if (name == "--json") return {{name, command.json}};
+  if (name == "--keep-trying") return {{name, command.keep_trying}};
   if (const auto* it = std::get_if<cli::RunSubcommand>(action)) return {{name, it->arguments.has(name)}};
   if (const auto* it = std::get_if<cli::Get>(action)) return {{"--prefix", it->prefix}, {"--keys", it->keys_only}};
   if (const auto* it = std::get_if<cli::Delete>(action)) return {{"--prefix", it->prefix}};
