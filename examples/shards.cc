@@ -7,9 +7,11 @@
 //   3. Only a holder is promoted, so each primary has all acknowledged writes. Without a holder, the partition waits.
 //   4. The holders report the versions of their data, and the newest one is promoted. So a disk that was put back from
 //      an older copy takes no count back, and a directory may return under another id.
+#include <witan/context.h>
 #include <witan/data_versions.h>
 #include <witan/participant.h>
 #include <witan/router.h>
+#include <witan/troubles.h>
 
 #include <deque>
 #include <filesystem>
@@ -24,6 +26,7 @@
 #include <tuple>
 
 #include "counter_file.h"
+#include "keep_trying.h"
 #include "stop_on_signals.h"
 
 using namespace std::chrono_literals;
@@ -36,6 +39,7 @@ constexpr const char* kUsage = R"(usage:
       runs a participant until SIGINT or SIGTERM; start at least two
   shards ENDPOINTS
       adds 1 to the counter that each line of the standard input names, and prints the count
+ENDPOINTS may be a file NAME.context from `witan grant`.
 Both take --cacert FILE, --cert FILE, --key FILE and --user NAME:PASSWORD. With --cert, their calls use TLS, too.
 )";
 
@@ -311,15 +315,14 @@ Result<> compare_versions(const witan::Placement& placement) {
   return {};
 }
 
-// Creates the placement at the first start. Later starts keep an operator's settings. Waits while no server answers.
-Result<> ensure_placement(const witan::Placement& placement, const std::stop_token& stop) {
+// Creates the placement at the first start. Later starts keep an operator's settings. Waits for the cluster.
+Result<> ensure_placement(const witan::Client& client, const witan::Placement& placement, const std::stop_token& stop) {
   while (!stop.stop_requested()) {
     const auto stored = placement.ensure({.partitions = kPartitions, .replicas = kReplicas},
                                          {.strict = true, .min_holders = kMinHolders});
     const Result<> ready = stored ? compare_versions(placement) : stored.error();
     if (ready) return {};
-    const Code code = ready.error().code;
-    if (code != Code::Unavailable && code != Code::Timeout && code != Code::Unknown) return ready.error();
+    if (!witan::may_pass(client, ready.error())) return ready.error();
     std::cerr << "waiting for the cluster: " + ready.error().message + "\n";
     std::this_thread::sleep_for(1s);
   }
@@ -334,11 +337,15 @@ struct Options {
   std::chrono::seconds ttl{};
 };
 
-Result<> run_participant(const Options& options) {
+Result<witan::Client> connect(const Options& options) {
+  if (options.endpoints.ends_with(".context")) return witan::connect_with_context(options.endpoints);
+  return witan::Client(options.endpoints, options.client);
+}
+
+Result<> run_participant(const witan::Client& client, const Options& options) {
   const std::stop_token stop = stop_on_signals();
-  const witan::Client client(options.endpoints, options.client);
   const witan::Placement placement(client, kPlacement);
-  const Result<> ensured = ensure_placement(placement, stop);
+  const Result<> ensured = ensure_placement(client, placement, stop);
   if (!ensured) return ensured.error();
 
   const witan::Session session(client, options.ttl);
@@ -370,8 +377,7 @@ Result<> run_participant(const Options& options) {
   return ended;
 }
 
-void run_client(const Options& options) {
-  const witan::Client client(options.endpoints, options.client);
+void run_client(const witan::Client& client, const Options& options) {
   const witan::Session session(client, options.ttl);
   const witan::Messenger messenger(session, kGroup, options.messenger);
   const witan::Router router(client, kPlacement);
@@ -412,11 +418,17 @@ int main(int argc, char** argv) {
     std::cerr << kUsage;
     return 2;
   }
+  const Result<witan::Client> client = connect(*options);
+  if (!client) {
+    std::cerr << client.error().message << "\n";
+    return 1;
+  }
+  const witan::Watch troubles = keep_trying_and_log(*client);
   if (options->messenger.id.empty()) {
-    run_client(*options);
+    run_client(*client, *options);
     return 0;
   }
-  const Result<> ended = run_participant(*options);
+  const Result<> ended = run_participant(*client, *options);
   if (!ended) std::cerr << ended.error().message << "\n";
   return ended ? 0 : 1;
 }

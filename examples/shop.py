@@ -60,5 +60,5 @@ if __name__ == "__main__":
     if len(sys.argv) != 4:
         sys.exit(__doc__)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    with contextlib.suppress(KeyboardInterrupt), witan.Client(sys.argv[1]) as cluster:
+    with contextlib.suppress(KeyboardInterrupt), witan.Client(sys.argv[1], keep_trying=True) as cluster:
         run_shop(cluster, cluster.session(ttl=5), sys.argv[2], int(sys.argv[3]))

@@ -2,6 +2,7 @@
 
 import argparse
 import json
+import random
 import subprocess
 
 import debian13
@@ -18,7 +19,7 @@ RELEASES = json.loads((ROOT / "tests/released/levels.json").read_text())
 MARKS = {
     "upgrade": "accept and released",
     "install": "accept and not released and not agent and not etcd and not moving and not programs and not packaged"
-               " and not stores",
+               " and not stores and not year",
     "agent": "accept and agent",
     "etcd": "accept and etcd",
     "moving": "accept and moving and not released",
@@ -33,16 +34,20 @@ DELIVERY = {
     "kubernetes": ("test_kubelet.py", ["amd64"]),
     "systemd": ("test_systemd.py", []),
 }
-PARTS = ("code", "access", *MARKS, *DELIVERY, "python", "debian13")
+PARTS = ("code", "access", *MARKS, *DELIVERY, "python", "year", "debian13")
 
 # The part `access` repeats the tests with these words in their names or in the names of their files.
 ACCESS_WORDS = ("access", "acl", "audit", "auth", "login", "rights", "security", "switching_on", "token")
 ACCESS_THREADS = "7"  # the default on eight cores
 
+YEARS = 10
+RELEASE_BEFORE_YEAR = "2863532"
+
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("part", nargs="?", choices=PARTS, help="run only this part")
-    parser.add_argument("name", nargs="?", help="run only tests whose name contains this text, such as a release")
+    parser.add_argument("name", nargs="?", help="run only tests whose name contains this text, such as a release; "
+                                                "for year: the seeds, such as 7,12")
 
 
 def build_release(commit: str) -> None:
@@ -76,6 +81,14 @@ def run_delivery_tests(part: str, name: str | None, tally: suites.Tally) -> None
                       variables={"WITAN_PACKAGES": str(folder)})
 
 
+def run_years(seeds: str | None, tally: suites.Tally) -> None:
+    seeds = seeds or ",".join(map(str, random.sample(range(1_000_000), YEARS)))
+    say(f"years with the seeds {seeds}")
+    build_release(RELEASE_BEFORE_YEAR)
+    variables = python_package.install() | {"WITAN_YEAR_SEEDS": seeds, "PYTEST_ADDOPTS": "--capture=no"}
+    suites.run_pytest("tests", tally, marked="year", variables=variables)
+
+
 def command(options: argparse.Namespace) -> None:
     tally = suites.Tally()
     for part in [options.part] if options.part else PARTS:
@@ -94,6 +107,9 @@ def command(options: argparse.Namespace) -> None:
             continue
         if part == "python":
             suites.run_pytest("python", tally, name=options.name, variables=python_package.install())
+            continue
+        if part == "year":
+            run_years(options.name, tally)
             continue
         if part == "upgrade":
             for commit in [options.name] if options.name in RELEASES else RELEASES:
