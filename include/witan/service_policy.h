@@ -16,9 +16,9 @@
 namespace witan {
 
 // If more than `share_percent` of the usable instances expire or vanish within `window`, they stay in the view for
-// `limit`, with their last usable health. A deregistration, maintenance and a failed check act at once. An instance
-// with the tag "primary", "master", "leader" or "active" is never kept; use no guard for other services that name a
-// leader.
+// `limit`, with their last usable health. A deregistration, maintenance and a failed check act at once, unless the
+// check is a member's probe that cannot reach the machine. An instance with the tag "primary", "master", "leader" or
+// "active" is never kept; use no guard for other services that name a leader.
 struct ServiceGuard {
   int share_percent = 50;                                      // 0 to 99
   std::chrono::nanoseconds limit = std::chrono::minutes(5);    // 1 s to 24 h
