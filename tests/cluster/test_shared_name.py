@@ -13,15 +13,27 @@ AT_AGENT = "-http-addr=127.0.0.1:8500"
 
 
 @contextlib.contextmanager
-def without_leader(cluster, member):
-    """The member reaches its clients, but no other member."""
-    others = [one.address for one in cluster.members if one is not member]
-    member.site.run(*(f"ip route add blackhole {address}" for address in others))
+def apart(cluster, member):
+    """The member reaches its clients, but no other member. Both directions are cut, so no late heartbeat arrives."""
+    others = [one for one in cluster.members if one is not member]
+
+    def change_routes(verb):
+        member.site.run(*(f"ip route {verb} blackhole {one.address}" for one in others))
+        for one in others:
+            one.site.run(f"ip route {verb} blackhole {member.address}")
+
+    change_routes("add")
     try:
-        eventually(lambda: cluster.operator.consul("GET", "/v1/status/leader", member=member).json == "", 60)
         yield
     finally:
-        member.site.run(*(f"ip route del blackhole {address}" for address in others))
+        change_routes("del")
+
+
+@contextlib.contextmanager
+def without_leader(cluster, member):
+    with apart(cluster, member):
+        eventually(lambda: cluster.operator.consul("GET", "/v1/status/leader", member=member).json == "", 60)
+        yield
 
 
 @contextlib.contextmanager
@@ -101,6 +113,13 @@ def test_commands_and_agents_pass_a_useless_member(recommended_three, app, fault
         etcd = app.etcd(next(one for one in recommended_three.members if one is not useless))
         for key in (f"/app/{name}", f"/consul/app/{name}"):
             assert etcd.call("Range", key=key.encode()).kvs[0].version == 1
+
+
+@pytest.mark.long
+def test_grant_passes_a_member_that_has_not_noticed_its_partition_yet(recommended_three):
+    recommended_three.settles()
+    with apart(recommended_three, min(recommended_three.members, key=lambda member: member.address)):
+        recommended_three.operator.witan("grant", "early", "--agent", "--timeout", "12s")
 
 
 @pytest.mark.long

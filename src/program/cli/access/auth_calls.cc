@@ -1,5 +1,7 @@
 #include "program/cli/access/auth_calls.h"
 
+#include <algorithm>
+#include <string_view>
 #include <utility>
 
 #include "client/connection/api.h"
@@ -16,10 +18,17 @@ namespace pb = etcdserverpb;
 using Message = google::protobuf::MessageLite;
 using NoFields = pb::AuthStatusRequest;
 
+// A read is repeated at another member if the first one does not answer, as when it has just lost its leader.
+client::Api::Effect effect_of_auth(std::string_view method) {
+  constexpr std::string_view kReads[] = {"UserList", "UserGet",    "RoleList",
+                                         "RoleGet",  "AuthStatus", "/witan.Access/Check"};
+  return std::ranges::count(kReads, method) > 0 ? client::Api::Effect::Reads : client::Api::Effect::Changes;
+}
+
 // `method` belongs to etcd's service Auth, unless it is a whole path. Returns the bytes of the response.
 Result<std::string> call_auth(const Client& client, const std::string& method, const Message& request = NoFields()) {
   const std::string path = method.starts_with('/') ? method : "/etcdserverpb.Auth/" + method;
-  return call_member(client, path, request.SerializeAsString(), client::Api::Effect::Changes);
+  return call_member(client, path, request.SerializeAsString(), effect_of_auth(method));
 }
 
 // The same for a method whose response has only a header.
