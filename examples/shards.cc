@@ -344,6 +344,7 @@ Result<witan::Client> connect(const Options& options) {
 
 Result<> run_participant(const witan::Client& client, const Options& options) {
   const std::stop_token stop = stop_on_signals();
+  const witan::Watch troubles = keep_trying_and_log(client);
   const witan::Placement placement(client, kPlacement);
   const Result<> ensured = ensure_placement(client, placement, stop);
   if (!ensured) return ensured.error();
@@ -378,6 +379,7 @@ Result<> run_participant(const witan::Client& client, const Options& options) {
 }
 
 void run_client(const witan::Client& client, const Options& options) {
+  witan::keep_trying(client);
   const witan::Session session(client, options.ttl);
   const witan::Messenger messenger(session, kGroup, options.messenger);
   const witan::Router router(client, kPlacement);
@@ -423,7 +425,6 @@ int main(int argc, char** argv) {
     std::cerr << client.error().message << "\n";
     return 1;
   }
-  const witan::Watch troubles = keep_trying_and_log(*client);
   if (options->messenger.id.empty()) {
     run_client(*client, *options);
     return 0;

@@ -15,6 +15,7 @@ CAUSES = {
     "Most members have lost their disks": r"see --recover",
     "A restore has brought back older credentials": r"authentication failed|ACL not found",
     "The source of a mirror was restored": r"--overwrite",
+    "A replica has lost its disk while all holders were down": r"runs with another storage",
 }
 
 
@@ -43,6 +44,17 @@ def renew(site, grant):
 
     eventually(attempt, PATIENCE_S, ignoring=AssertionError, pause_s=1)
     site.renewals.append({"grant": grant, "begun": begun, "ended": time.monotonic()})
+
+
+def give_up_lost_disk(site, placement, partitions):
+    """Runs the command that `placement show` advises, if the partitions wait only for a lost disk."""
+    event = "A replica has lost its disk while all holders were down"
+    reasons = [each["waiting"] for each in partitions if "waiting" in each]
+    if reasons and all(CAUSES[event] in reason and "is absent" not in reason for reason in reasons):
+        site.say(f"operator: {event}")
+        advice = re.search(r"gone for good, run `(.*?)`", site.operator.witan("placement", "show", placement))
+        assert advice
+        site.operator.run(advice[1])
 
 
 def follow_up_restore(site):

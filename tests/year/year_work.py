@@ -3,6 +3,7 @@
 import json
 import time
 
+from year_operator import give_up_lost_disk
 from year_site import function_call
 
 from waiting import eventually
@@ -95,6 +96,7 @@ class Work:
     def placements(self):
         for name in ("/shop/slots", "/placement/counters"):
             (status,) = rows(self.front, f"placement show {name}")
+            give_up_lost_disk(self.site, name, status["partitions"])
             assert status["settled"] and status["ready"], f"{name}: {status['problems']}"
             for partition in status["partitions"]:
                 states = sorted(each["state"] for each in partition["replicas"])

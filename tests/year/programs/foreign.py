@@ -11,9 +11,11 @@ import time
 import consul
 from journal import for_ever, new_name, record, repeat
 from kazoo.client import KazooClient
-from kazoo.exceptions import KazooException
+from kazoo.exceptions import EXCEPTIONS, KazooException
+from kazoo.protocol.states import KeeperState
 
 HOLD_S, WAIT_S = 0.7, 15
+QUOTA_EXCEEDED = -125
 
 
 def use_etcd(begun):
@@ -55,6 +57,13 @@ def remove_places(lock):
             time.sleep(1)
 
 
+def keep_zookeeper(_):
+    """kazoo closes itself for good when the name of its servers does not resolve."""
+    time.sleep(5)
+    if zookeeper.client_state == KeeperState.CLOSED:
+        zookeeper.start_async()
+
+
 def use_consul(_):
     session = agent.session.create(ttl=10, lock_delay=0)
     try:
@@ -71,6 +80,7 @@ def use_consul(_):
         agent.session.destroy(session)
 
 
+EXCEPTIONS.setdefault(QUOTA_EXCEEDED, KazooException)  # kazoo 2.8 hangs on an error code that it does not know
 login = os.environ["ETCDCTL_USER"]
 zookeeper = KazooClient("witan.example.net:2181", use_ssl=True, ca="legacy.context", auth_data=[("digest", login)],
                         connection_retry={"max_tries": -1, "max_delay": 5})
@@ -78,6 +88,7 @@ zookeeper.start_async()
 agent = consul.Consul()
 for_ever(repeat, use_etcd, subprocess.SubprocessError)
 for_ever(repeat, use_zookeeper, KazooException)
+for_ever(repeat, keep_zookeeper, KazooException)
 for_ever(repeat, use_consul, (consul.ConsulException, OSError))
 signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
 signal.pause()
