@@ -157,7 +157,7 @@ class WITAN_API TaskAttempt : public Holding {
 };
 
 // Returns the result of the task, of 1 MiB at most. An error or an exception fails the attempt. The code Invalid also
-// fails the task without further attempts.
+// fails the task without further attempts, unless the error is that of a rejected password or certificate.
 using TaskHandler = std::function<Result<std::string>(TaskAttempt&)>;
 
 // Selects the worker for a task by its index in `workers`, which are all workers with the task's tags. If that worker

@@ -99,6 +99,32 @@ def test_refusals_name_their_keys_and_objects_wait_for_their_rights(cluster):
         asyncio.run(main())
 
 
+def test_task_that_meets_a_renewal_is_retried(cluster):
+    app = cluster.grant("app", *RIGHTS)
+    with app.inside(), witan.Client.from_context(app.context, keep_trying=True) as client:
+        tasks, has_started, is_renewed = client.queue("/app/q"), threading.Event(), threading.Event()
+        has_tried = threading.Event()
+
+        @tasks.task(name="writes", backoff=0.01)
+        def writes():
+            has_started.set()
+            is_renewed.wait(60)
+            try:
+                client.put("/app/k", "v")
+            finally:
+                has_tried.set()
+
+        with tasks.function_worker():
+            task = writes.submit()
+            assert has_started.wait(60)
+            cluster.operator.witan("grant", "app", "--renew")
+            is_renewed.set()
+            assert has_tried.wait(60)
+            shutil.copy(cluster.operator.folder / "app.context", app.context)
+            task.result(60)
+        assert [each.attempts for each in tasks.list().tasks] == [2]
+
+
 def test_forked_child_keeps_trying_and_waits_for_its_context(script, tmp_path):
     assert ends_quietly(script(f"""
         import logging, pathlib

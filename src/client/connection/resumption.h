@@ -27,6 +27,12 @@ enum class Setback : uint8_t {
 // such as an ended lease, a compacted revision or a closed session.
 Setback setback_of(const Error& error);
 
+// True for a rejected password or certificate. Its code is Invalid, which a handler otherwise returns to forbid a
+// retry.
+inline bool is_rejected_credential(const Error& error) {
+  return error.code == Code::Invalid && setback_of(error) == Setback::Access;
+}
+
 // An object runs once the cluster has accepted the object for the first time.
 enum class Life : uint8_t { Starting, Running };
 

@@ -23,6 +23,7 @@ int64_t number_of(const std::optional<Version>& version) { return version ? vers
 
 // Code::Unknown counts as a final rejection, because an Error has that code if the parser sets none.
 bool is_temporary(const Error& error) {
+  if (client::is_rejected_credential(error)) return true;
   const Code code = error.code;
   return code == Code::Unavailable || code == Code::Timeout || code == Code::Exhausted || code == Code::Io;
 }

@@ -14,6 +14,7 @@
 
 #include <fmt/format.h>
 
+#include "client/connection/resumption.h"
 #include "client/library/access.h"
 #include "client/library/boot_clock.h"
 #include "client/library/holding_state.h"
@@ -54,7 +55,10 @@ tasks::Outcome run_task_handler(const TaskHandler& handler, TaskAttempt& attempt
   if (const auto thrown = exception_of([&] { result = handler(attempt); })) {
     return {Failed, "the handler threw: " + *thrown};
   }
-  if (!result) return {result.error().code == Code::Invalid ? Hopeless : Failed, std::move(result).error().message};
+  if (!result) {
+    const bool is_final = result.error().code == Code::Invalid && !client::is_rejected_credential(result.error());
+    return {is_final ? Hopeless : Failed, std::move(result).error().message};
+  }
   // If the transaction has committed, the claim has ended, and this outcome has no effect.
   if (run.completes_itself) return {Failed, "the handler returned without a commit of its completion()"};
   return {Done, *std::move(result)};
