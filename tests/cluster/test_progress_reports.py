@@ -70,6 +70,17 @@ def test_placement_without_a_controller_is_reported_to_those_who_may_know(recomm
         assert machine.console("recipes", kind="placements").json["found"][0]["problems"] == problems
 
 
+def test_list_warns_that_it_shows_the_backup_during_a_hold(make_recommended):
+    cluster = make_recommended()
+    app = cluster.grant("app", "--write", "/app/")
+    app.witan("placement", "create", "/app/db", "--partitions", 1)
+    cluster.operator.witan("backup", "old.db")
+    assert "backup" not in app.run("witan list placements /app/")
+    cluster.members[0].wipe()
+    cluster.members[0].serve("--restore-from ../ops/old.db --hold-writes 5m")
+    app.retry("witan list placements /app/ 2>&1 | grep 'shows the backup'")
+
+
 @pytest.mark.long
 @pytest.mark.soak
 def test_reports_outlive_the_leader_and_end_with_their_causes(recommended_three):

@@ -28,6 +28,7 @@
 #include "services/discovery/rows.h"
 #include "services/inventory/key_forms.h"
 #include "services/inventory/recipe_state.h"
+#include "services/status/cluster_status.h"
 
 namespace witan::cli {
 namespace listing {
@@ -238,7 +239,21 @@ Result<Rows> read_leases(const Client& client, const std::string& prefix) {
   return rows;
 }
 
-int print_rows(const ClientCommand& command, const std::string& prefix, const Result<Rows>& rows) {
+// No lease expires during the hold after a restore, so the programs of the backup seem to run.
+void warn_of_hold(const Client& client) {
+  const Result<std::string> answer =
+      call_member(client, "/etcdserverpb.Maintenance/Status", "", client::Api::Effect::Reads);
+  if (!answer) return;  // etcd denies the call to an ordinary user, and has no hold
+  const auto status = parse_response<etcdserverpb::StatusResponse>(*answer).value_or(etcdserverpb::StatusResponse());
+  for (const std::string& error : status.errors()) {
+    if (!error.contains(health::kWritesHeld)) continue;
+    print_error(
+        "witan: writes are held after a restore, so this list shows the backup, and the present state is unknown");
+  }
+}
+
+int print_rows(const Client& client, const ClientCommand& command, const std::string& prefix,
+               const Result<Rows>& rows) {
   if (!rows) {
     fail_reading(command, "read the list", rows.error());
     if (rows.error().code == Code::Refused) {
@@ -246,6 +261,7 @@ int print_rows(const ClientCommand& command, const std::string& prefix, const Re
     }
     return kError;
   }
+  warn_of_hold(client);
   if (command.json) {
     std::string lines;
     for (const Row& row : *rows) lines += row.json();
@@ -277,7 +293,7 @@ template <Result<Rows> (*Read)(const Client&, const std::string&)>
 Subcommand list_of(std::string_view name, std::string_view summary) {
   const auto run = [](const Client& client, const ClientCommand& command, const Arguments& arguments) {
     const std::string prefix = arguments.text("PREFIX");
-    return print_rows(command, prefix, Read(client, prefix));
+    return print_rows(client, command, prefix, Read(client, prefix));
   };
   const Parameter prefix{.name = "PREFIX", .help = "the beginning of the keys to search (default: all keys)"};
   return {name, summary, kHelp, {prefix}, Subcommand::Program::None, run};
@@ -294,7 +310,7 @@ A crashed service is listed until it has an instance again, or for three days.
 Subcommand list_of_services() {
   const auto run = [](const Client& client, const ClientCommand& command, const Arguments& arguments) {
     const Result<Rows> rows = read_services(client, arguments.text("NAME"));
-    return rows ? print_rows(command, "", rows) : fail_reading(command, "read the registry", rows.error());
+    return rows ? print_rows(client, command, "", rows) : fail_reading(command, "read the registry", rows.error());
   };
   const Parameter name{.name = "NAME", .help = "the service (default: all)"};
   return {"services", "Print the services with their problems.", kHelpOfServices, {name}, Subcommand::Program::None,
