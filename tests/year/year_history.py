@@ -1,6 +1,6 @@
 """Checks the journal of the year. Each function returns its findings as texts.
 
-A record has the span from `begun` to `ended`, and some of these fields:
+A record has its kind `what`, its `host`, the span from `begun` to `ended`, and some of these fields:
 
   key          this key was written, and the write was acknowledged
   once         a value that no other record of the same kind may have, such as the id of a completed task
@@ -34,7 +34,8 @@ def repetitions(records, taken_back):
     findings, last_uses = [], {}
     for each in sorted((each for each in records if "once" in each), key=lambda each: each["begun"]):
         earlier = last_uses.get((each["what"], each["once"]))
-        if earlier and not is_taken_back(earlier, [span for span in taken_back if span[1] <= each["ended"]]):
+        restores_until_then = [(start, end) for start, end in taken_back if end <= each["ended"]]
+        if earlier and not is_taken_back(earlier, restores_until_then):
             findings.append(f"twice: {earlier} and {each}")
         last_uses[each["what"], each["once"]] = each
     return findings

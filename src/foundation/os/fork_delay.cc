@@ -23,7 +23,7 @@ namespace witan::os {
 namespace {
 
 constexpr Duration kSleeperPatience = milliseconds(250);  // covers the usual answers of DNS
-constexpr Duration kLongestClosure = milliseconds(300);   // of the gate, which also stops the renewals of leases
+constexpr Duration kLongestClosure = milliseconds(300);   // a closed gate also stops the renewals of leases
 constexpr Duration kLongestForkDelay = seconds(5);        // for a thread that hangs in a file system
 constexpr Duration kSleeperPoll = milliseconds(10);
 
@@ -33,7 +33,8 @@ bool is_asleep(pid_t thread) {
   return !status.contains(") R ") && !status.contains(") D ");
 }
 
-// Has the threads with a ForkDelay. One fork at a time closes the gate. All functions may be called from any thread.
+// A thread is inside the gate while it has a ForkDelay. One fork at a time closes the gate, so that no thread enters.
+// All functions may be called from any thread.
 class ForkGate {
  public:
   void enter(pid_t thread) {
@@ -61,6 +62,7 @@ class ForkGate {
       changed_.wait(lock, [this] { return !is_closed_ && waiting_ == 0; });
       is_closed_ = true;
       const bool is_safe = await_present_visits(lock, Clock::now() + kLongestClosure);
+      // A handler of pthread_atfork() cannot fail the fork, so after the limit the fork takes the risk.
       if (is_safe || Clock::now() >= limit) return;
       is_closed_ = false;
       changed_.notify_all();
@@ -118,7 +120,8 @@ DelaySwitches& delay_switches() {
   return switches;
 }
 
-// Has no destructor, because the exit of the process needs ForkDelays after the destructors of its thread.
+// The state of one thread. The exit handlers make ForkDelays after the thread-local objects were destroyed, so this
+// struct must not have a destructor.
 struct Delayer {
   pid_t id = 0;      // of the thread, from its first ForkDelay on
   size_t depth = 0;  // the ForkDelays of the thread, and its own fork

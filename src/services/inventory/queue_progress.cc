@@ -26,7 +26,7 @@ void QueueProgress::add_waiting(std::string_view id, std::string_view value, Wal
                    .tags = root["tags"].texts(),
                    .after = root["after"].texts(),
                    .is_retry = root["attempts"].number<uint32_t>() > 0,
-                   .runs_alone = !root["lost_on"].is_blank()};
+                   .runs_alone = !root["lost_on"].is_blank()};  // the task may have crashed that worker
   if (task.is_retry && is_recent(written)) active_names_.insert(root["worker_name"].text());
   // The length of a delay does not depend on the clock of the producer.
   const int64_t delay_ms = ms_in(root["delay_ms"]);
@@ -43,7 +43,9 @@ void QueueProgress::add_running(std::string_view value, WallTime written) {
   const WallTime started = written == WallTime() ? now_ : written;
   Load& load = loads_[root["worker"].text()];
   ++load.attempts;
-  if (!is_recent({started.ms + ms_in(root["timeout_ms"], kDefaultTimeout_ms)})) ++load.overdue;
+  const WallTime deadline{started.ms + ms_in(root["timeout_ms"], kDefaultTimeout_ms)};
+  const bool has_timed_out_long_ago = !is_recent(deadline);
+  if (has_timed_out_long_ago) ++load.overdue;
   load.runs_alone = load.runs_alone || !root["lost_on"].is_blank();
   load.last_start = std::max(load.last_start, started);
   has_started_recently_ = has_started_recently_ || is_recent(started);
