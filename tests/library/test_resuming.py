@@ -55,8 +55,8 @@ class Commands:
             self.shows(file, word)
         self.shows("web.json", "web-80")
         self.app.retry("witan group call /app/group say hello")
-        operator.witan("group", "broadcast", "/app/group", word, "")
-        self.shows("group", word)
+        # A broadcast from before the member has resumed falls into its gap.
+        self.app.retry(f"witan group broadcast /app/group {word} '' && grep 'broadcast {word}' group")
         operator.retry(f"witan get /app/to/key | grep {word}")
         for helper in helpers:
             helper.terminate()
