@@ -17,10 +17,15 @@ namespace {
 constexpr Duration kLoanCheckInterval = milliseconds(200);
 // The last quarter of a small member must outlast this time, also while history is written and compacted at once.
 constexpr Duration kTightCheckInterval = milliseconds(25);
+constexpr Duration kDecayInterval = seconds(1);
 
 void release_free_pages() {
   // For jemalloc, the number 4096 stands for all arenas.
   if (mallctl != nullptr) mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0);
+}
+
+void release_old_pages() {
+  if (mallctl != nullptr) mallctl("arena.4096.decay", nullptr, nullptr, nullptr, 0);
 }
 
 }  // namespace
@@ -30,6 +35,10 @@ LoanReturner::LoanReturner(os::ThreadPool& pool, env::Loop& loop, env::MemoryBud
 }
 
 void LoanReturner::check() {
+  if (loop_.now() >= next_decay_) {
+    next_decay_ = loop_.now() + kDecayInterval;
+    worker_.run(release_old_pages, {});
+  }
   const size_t used = budget_.used();
   peak_ = std::max(peak_, used);
   const bool is_tight = tight_from_ != 0 && os::resident_memory() > tight_from_;
