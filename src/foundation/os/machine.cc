@@ -19,15 +19,21 @@
 #include <utility>
 
 #include "foundation/base/check.h"
+#include "foundation/os/control_groups.h"
 #include "foundation/os/fork_delay.h"
 
 namespace witan::os {
 
-unsigned usable_cores() {
+unsigned allowed_cores() {
   cpu_set_t set;
   CPU_ZERO(&set);
   if (sched_getaffinity(0, sizeof(set), &set) != 0) return 1;
   return static_cast<unsigned>(std::max(1, CPU_COUNT(&set)));
+}
+
+unsigned usable_cores(const std::string& root) {
+  const uint64_t allowed = allowed_cores();
+  return static_cast<unsigned>(std::min(allowed, core_limit_of_groups(root).value_or(allowed)));
 }
 
 uint64_t random_seed() {

@@ -15,7 +15,9 @@
 namespace witan::os {
 
 // Number of cores that this process may run on, at least 1.
-unsigned usable_cores();
+unsigned allowed_cores();
+// allowed_cores(), or the CPU limit of the process's container if that is less. See control_groups.h for `root`.
+unsigned usable_cores(const std::string& root = "");
 
 // Returns a number from the system's cryptographic generator (getrandom). Ends the process if there is none.
 uint64_t random_seed();

@@ -120,6 +120,7 @@ class MemberProcess {
   Result<> prepare(const node::Options& options);
   Result<> start();
   void make_api_loops();
+  size_t connections_per_loop(size_t usual) const;
   Result<> serve_apis();
   Result<> serve_without_gates();
   // Turns the error of a port that no setting has named into a warning.
@@ -313,6 +314,12 @@ void MemberProcess::make_api_loops() {
   }
 }
 
+// A CPU limit lowers the default number of threads, but not the number of connections that the member accepts.
+size_t MemberProcess::connections_per_loop(size_t usual) const {
+  if (config_.api_threads) return usual;
+  return std::max(usual, usual * (os::allowed_cores() - 1) / api_loops_.size());
+}
+
 // Creates the front ends of all APIs, and listens for their clients. Must be called before the node starts.
 Result<> MemberProcess::serve_apis() {
   TRY(serve_etcd());
@@ -396,6 +403,7 @@ MemberProcess::Targets MemberProcess::add_probes() {
 MemberProcess::Targets MemberProcess::add_etcd() {
   Rng rng = Rng(seed_).fork("etcd");
   api::etcd::Options options = etcd_options(config_);
+  options.max_connections = connections_per_loop(options.max_connections);
   options.metrics = &metrics_;
   options.pages = console_.pages();
   options.access = access_.options();
@@ -427,6 +435,7 @@ MemberProcess::Targets MemberProcess::add_zookeeper() {
       .metrics = &metrics_,
       .addresses = &zookeeper_addresses_,
       .admin = {.command_url = config_.zookeeper.admin_url, .idle = config_.zookeeper.admin_idle}};
+  options.options.max_connections = connections_per_loop(options.options.max_connections);
   options.options.memory = options_.client_memory;
   options.options.access = access_.options();
   access_.add_kerberos(options.options);

@@ -493,7 +493,9 @@ constexpr Setting kSettings[] = {
      "log size after which a snapshot is written (default: the largest of 64MiB, the last snapshot and half its data)",
      [](Config& c, std::string_view t) { return set_bytes(c.snapshot_bytes, t, 0); }},
     {"api-threads", "COUNT",
-     "threads for client connections; 0: consensus serves them (default: cores - 1, at least 1)", set_api_threads},
+     "threads for client connections; 0: consensus serves them (default: one less than the cores or the CPU limit of "
+     "the container, at least 1)",
+     set_api_threads},
     {"auto-compaction", "DURATION", "maximum age of history before it is compacted; 0: no limit (default 1h)",
      [](Config& c, std::string_view t) { return store_parsed(parse_duration(t), c.auto_compaction); }},
     {"history-bytes", "SIZE", "maximum size of history before it is compacted (default 1GiB)",

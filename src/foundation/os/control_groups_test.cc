@@ -1,11 +1,16 @@
-#include "foundation/os/memory.h"
+#include "foundation/os/control_groups.h"
 
 #include <unistd.h>
 
 #include <filesystem>
 #include <fstream>
+#include <optional>
+#include <string>
 
 #include <gtest/gtest.h>
+
+#include "foundation/os/machine.h"
+#include "foundation/os/memory.h"
 
 namespace witan::os {
 namespace {
@@ -47,6 +52,44 @@ TEST_F(MemoryTest, Version1LimitIsFoundAtTheTopInAContainer) {
   write("/sys/fs/cgroup/cpu/docker/abc/memory.limit_in_bytes", "1\n");
   write("/sys/fs/cgroup/memory/memory.limit_in_bytes", "300000\n");
   EXPECT_EQ(usable_memory(root_), 300'000u);
+}
+
+using CoreLimitTest = MemoryTest;
+
+TEST_F(CoreLimitTest, LowestQuotaOfTheVersion2GroupsIsRoundedUp) {
+  write("/proc/self/cgroup", "0::/pod/container\n");
+  write("/sys/fs/cgroup/pod/container/cpu.max", "max 100000\n");
+  EXPECT_EQ(core_limit_of_groups(root_), std::nullopt);
+  write("/sys/fs/cgroup/pod/container/cpu.max", "400000 100000\n");
+  EXPECT_EQ(core_limit_of_groups(root_), 4U);
+  write("/sys/fs/cgroup/pod/cpu.max", "125000 50000\n");
+  EXPECT_EQ(core_limit_of_groups(root_), 3U);
+}
+
+TEST_F(CoreLimitTest, Version1QuotaIsFoundAtTheTopInAContainer) {
+  write("/proc/self/cgroup", "6:cpuset:/other\n5:cpu,cpuacct:/docker/abc\n0::/\n");
+  write("/sys/fs/cgroup/cpu,cpuacct/cpu.cfs_period_us", "100000\n");
+  write("/sys/fs/cgroup/cpu,cpuacct/cpu.cfs_quota_us", "-1\n");
+  EXPECT_EQ(core_limit_of_groups(root_), std::nullopt);
+  write("/sys/fs/cgroup/cpu,cpuacct/cpu.cfs_quota_us", "200000\n");
+  EXPECT_EQ(core_limit_of_groups(root_), 2U);
+}
+
+TEST_F(CoreLimitTest, MalformedFilesAreNoLimit) {
+  write("/proc/self/cgroup", "\n:\n0::\n0::x//\n");
+  for (const char* text : {"", "100000", "100000 0", "0 100000", "x y", "99999999999999999999999 1"}) {
+    write("/sys/fs/cgroup/cpu.max", text);
+    EXPECT_EQ(core_limit_of_groups(root_), std::nullopt) << text;
+  }
+}
+
+TEST_F(CoreLimitTest, UsableCoresAreTheLowerOfQuotaAndAffinity) {
+  EXPECT_EQ(usable_cores(root_), allowed_cores());
+  write("/proc/self/cgroup", "0::/\n");
+  write("/sys/fs/cgroup/cpu.max", "10000 100000\n");
+  EXPECT_EQ(usable_cores(root_), 1U);
+  write("/sys/fs/cgroup/cpu.max", "4294967296 1\n");
+  EXPECT_EQ(usable_cores(root_), allowed_cores());
 }
 
 }  // namespace

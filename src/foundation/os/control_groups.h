@@ -1,0 +1,18 @@
+// The limits that control groups of version 1 or 2 set for this process, as in a container or a unit of systemd. Each
+// function returns the lowest limit of the process's groups and their parents, or nothing if there is no limit. Tests
+// pass a `root` that is put before every path that is read.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+namespace witan::os {
+
+// In bytes.
+std::optional<uint64_t> memory_limit_of_groups(const std::string& root = "");
+
+// The CPU quota in cores, rounded up so that the threads can use the whole quota. Weights and shares are no limit.
+std::optional<uint64_t> core_limit_of_groups(const std::string& root = "");
+
+}  // namespace witan::os
