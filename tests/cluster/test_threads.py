@@ -53,13 +53,13 @@ def test_write_does_not_wake_loops_without_watchers(make_zookeeper):
     """A count, not a time. A busy machine may cost a wake-up for each of the seven steps of a put."""
     server = make_zookeeper(1, kind="witan", extra=("--api-threads", "64")).servers[0]
     with client.Client(server.endpoint) as c:
-        c.put(b"key")  # the first change shows each loop that it has no watcher
+        c.put(b"key")
         before = metrics(server.endpoint)["witan_thread_wake_ups_total"]
         began = time.monotonic()
         for _ in range(500):
             c.put(b"key")
         wake_ups = metrics(server.endpoint)["witan_thread_wake_ups_total"] - before
-    assert wake_ups < 500 * 8 + (time.monotonic() - began + 1) * 10 * 64  # each loop may also wake every 100 ms
+    assert wake_ups < 500 * 8 + (time.monotonic() - began + 1) * 10 * 64  # timers and the ends of pages
 
 
 @pytest.mark.threads

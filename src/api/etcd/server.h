@@ -66,6 +66,7 @@ class Server final : public FrontEnd, public Transport, public node::ChangeListe
 
   // node::ChangeListener
   void on_changes(std::span<const store::ChangeBatchPtr> batches) override;
+  void on_unwatched_changes(std::span<const store::ChangeBatchPtr> /*batches*/) override {}
   void on_gap(store::Revision from, store::Revision to) override;
   void on_view(const node::View& view) override;
   void on_access() override;

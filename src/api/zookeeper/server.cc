@@ -71,7 +71,7 @@ void Server::session_opened(uint32_t connection, store::LeaseId session) { sessi
 // ---- events of the member -----------------------------------------------------------------------
 
 void Server::on_changes(std::span<const store::ChangeBatchPtr> batches) {
-  if (context_.watches.paths() == 0) return interest_.on_unwatched_changes();
+  interest_.on_changes({.batches = batches.size(), .watchers = context_.watches.watches()});
   context_.watches.on_changes(batches);
 }
 

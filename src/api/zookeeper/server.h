@@ -64,6 +64,7 @@ class Server final : public node::ChangeListener, private ConnectionOwner, priva
  private:
   // node::ChangeListener
   void on_changes(std::span<const store::ChangeBatchPtr> batches) override;
+  void on_unwatched_changes(std::span<const store::ChangeBatchPtr> /*batches*/) override {}
   void on_gap(store::Revision from, store::Revision to) override;
   void on_view(const node::View& view) override;
   void on_session(const node::SessionNews& news) override;
@@ -80,7 +81,7 @@ class Server final : public node::ChangeListener, private ConnectionOwner, priva
 
   // WatchSink
   void on_event(const WatchEvent& event, std::span<const uint32_t> connections) override;
-  void on_watch_added() override { interest_.on_watcher(); }
+  void on_watch_added(const store::KeyRange& paths) override { interest_.on_watcher(paths); }
 
   // LivenessSink
   void on_ping_confirmed(RequestKey ping) override;
@@ -95,7 +96,7 @@ class Server final : public node::ChangeListener, private ConnectionOwner, priva
 
   env::Loop& loop_;
   node::Client& client_;
-  ChangeInterest interest_{client_};
+  ChangeInterest interest_{client_, [this](ChangeInterest::Visit& visit) { context_.watches.list_ranges(visit); }};
   ServerContext context_;
   absl::flat_hash_map<store::LeaseId, uint32_t> sessions_;  // session -> its newest connection
   env::ConnectionCounts* addresses_ = nullptr;

@@ -148,6 +148,16 @@ TEST_F(ServerTest, ChangesWakeTheLoopOnlyWhileItHasWatches) {  // core F6
   EXPECT_TRUE(client.wakes_for("/b"));
 }
 
+TEST_F(ServerTest, OnlyWatchedZnodesAndChildrenWakeTheLoop) {  // core F6
+  const auto peer = join();
+  peer->call(OpCode::Create, create("/a"));
+  peer->call(OpCode::Exists, read_of("/a", true));
+  EXPECT_FALSE(client.wakes_for("/a/child"));
+  peer->call(OpCode::GetChildren, read_of("/a", true));
+  EXPECT_TRUE(client.wakes_for("/a/child"));
+  EXPECT_FALSE(client.wakes_for("/a-sibling"));
+}
+
 TEST_F(ServerTest, RootNodeExistsBeforeTheFirstRequest) {
   restart({.root = "/app/one"});
   client.set_view(client.next_view);

@@ -17,11 +17,19 @@ size_t memory_of_path(std::string_view path) {
 
 size_t count_of(WatchKinds kinds) { return static_cast<size_t>(std::popcount(static_cast<unsigned>(kinds))); }
 
+// Visits the ranges of the znodes whose changes can fire watches of `kinds` on `path`.
+template <class Visit>
+void visit_watched_ranges(std::string_view path, WatchKinds kinds, Visit&& visit) {
+  visit(store::KeyRange::single(path));
+  if (kinds == kDataWatch) return;
+  const std::string parent(path == "/" ? "" : path);
+  visit(store::KeyRange{parent + '/', parent + '0'});  // '0' follows '/'
+}
+
 }  // namespace
 
 void Watches::add(uint32_t connection, std::string_view path, WatchKinds kinds) {
   if (kinds == kNoWatch) return;
-  sink_.on_watch_added();
   const auto known = index_.find(path);
   Slot slot = 0;
   if (known != index_.end()) {
@@ -37,6 +45,11 @@ void Watches::add(uint32_t connection, std::string_view path, WatchKinds kinds) 
     entries_[slot].path = path;
     index_.emplace(entries_[slot].path, slot);
     set_path_bytes(path_bytes_ + memory_of_path(path));
+  }
+  // Many clients often set the same watch, which the sink needs only once.
+  const auto& others = entries_[slot].watchers;
+  if (others.empty() || (others.begin()->second & kinds) != kinds) {
+    visit_watched_ranges(path, kinds, [this](const store::KeyRange& range) { sink_.on_watch_added(range); });
   }
   WatchKinds& held = entries_[slot].watchers[connection];
   if (held == kNoWatch) {
@@ -178,6 +191,14 @@ void Watches::collect_above(std::string_view path) {
 }
 
 // ---- listings -----------------------------------------------------------------------------------
+
+void Watches::list_ranges(Function<void(const store::KeyRange&)>& visit) const {
+  for (const Entry& entry : entries_) {
+    WatchKinds all = kNoWatch;
+    for (const auto& [connection, kinds] : entry.watchers) all = all | kinds;
+    if (all != kNoWatch) visit_watched_ranges(entry.path, all, visit);
+  }
+}
 
 size_t Watches::paths_of(uint32_t connection) const {
   const auto found = connections_.find(connection);

@@ -18,6 +18,7 @@
 #include "core/store/types.h"
 #include "foundation/base/blob.h"
 #include "foundation/base/chain.h"
+#include "foundation/base/function.h"
 #include "foundation/env/memory_budget.h"
 
 namespace witan::api::zookeeper {
@@ -57,7 +58,8 @@ class WatchSink {
   virtual ~WatchSink() = default;
   // Notifies each of `connections`, in their order. The implementation may add and remove watches.
   virtual void on_event(const WatchEvent& event, std::span<const uint32_t> connections) = 0;
-  virtual void on_watch_added() {}
+  // `paths` includes every znode whose change can fire the watch.
+  virtual void on_watch_added(const store::KeyRange& /*paths*/) {}
 };
 
 // Kinds of watches in each table.
@@ -88,6 +90,8 @@ class Watches {
   std::vector<uint32_t> connections() const;  // connections with at least one watch, sorted
   // Paths on which the connection has a watch of one of `kinds`, sorted.
   std::vector<std::string_view> listing(uint32_t connection, WatchKinds kinds = kAllWatches) const;
+  // Visits ranges that include every znode whose change can fire a watch.
+  void list_ranges(Function<void(const store::KeyRange&)>& visit) const;
   size_t watches() const { return watches_; }
   size_t paths() const { return index_.size(); }
 

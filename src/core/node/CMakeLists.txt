@@ -33,7 +33,7 @@ witan_module(
           consensus/raft_driver.h consensus/record_publisher.h consensus/snapshot_port.h consensus/snapshot_transfer.h
           consensus/log_hold.h
           ports/asker.h ports/client_port.h ports/consensus_port.h ports/member_calls.h ports/proposal.h
-          ports/query_port.h ports/remote.h ports/state_port.h
+          ports/query_port.h ports/remote.h ports/state_port.h ports/change_page.h
           state/access_trial.h state/restore_steps.h
           state/backup_age.h
           state/client_queries.h state/client_snapshots.h state/digest_checker.h state/digests.h state/known_members.h
@@ -57,8 +57,8 @@ witan_module(
         consensus/record_publisher_test.cc
         state/digests_test.cc state/lease_deadlines_test.cc state/lease_ends_test.cc state/long_work_test.cc
         state/pending_proposals_test.cc state/request_times_test.cc state/state_counters_test.cc
-        state/state_rebuild_test.cc state/backup_age_test.cc
-        state/subscribers_test.cc state/upkeep_test.cc
+        state/state_rebuild_test.cc state/backup_age_test.cc state/read_queue_test.cc
+        state/subscribers_test.cc state/subscribers_model_test.cc state/upkeep_test.cc
         testing/cluster.cc testing/test_raft.cc state/write_turns_test.cc sharing_test.cc
   DEPS foundation/base foundation/env foundation/wire core/auth core/raft core/store core/wal core/peer
   LIBS absl::strings

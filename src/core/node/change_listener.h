@@ -48,6 +48,8 @@ class ChangeListener {
   virtual ~ChangeListener() = default;
   // Revisions come in order, each once. They are contiguous except across a gap.
   virtual void on_changes(std::span<const store::ChangeBatchPtr> batches) = 0;
+  // May replace on_changes() if no batch has a key or a znode in the present ranges of StateClient::wake_for().
+  virtual void on_unwatched_changes(std::span<const store::ChangeBatchPtr> batches) { on_changes(batches); }
   // The batches of revisions [from, to] are not delivered: read them with history() (core F4). Installing a snapshot
   // also causes a gap.
   virtual void on_gap(store::Revision from, store::Revision to) = 0;

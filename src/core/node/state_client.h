@@ -45,9 +45,12 @@ class StateClient {
   // Sets the receiver of changes. Nothing is delivered before the first call. The listener must outlive the client.
   virtual void listen(ChangeListener& listener) = 0;
   // Names the keys whose changes the listener needs at once; at first these are all keys. Other changes do not wake the
-  // loop: they are delivered before its next event, and within 100 ms.
+  // loop: they are delivered before its next event, and after about a second at the latest (core F6).
   // NOLINTNEXTLINE(performance-unnecessary-value-param): the overrides keep the ranges
   virtual void wake_for(std::vector<store::KeyRange> /*ranges*/) {}
+  // Adds a range to the ranges of wake_for().
+  // NOLINTNEXTLINE(performance-unnecessary-value-param): the overrides keep the range
+  virtual void wake_also_for(store::KeyRange /*range*/) {}
   // The newest view that was delivered to this loop.
   virtual View view() const = 0;
   // The newest users and rights that were delivered to this loop. Valid until the next delivery.

@@ -10,7 +10,7 @@
 
 #include "core/node/client.h"
 #include "core/serving/change_interest.h"
-#include "core/serving/range_index.h"
+#include "core/store/range_index.h"
 #include "core/store/types.h"
 #include "foundation/base/check.h"
 
@@ -56,8 +56,9 @@ class WatchHub {
  public:
   using AttachmentId = uint32_t;  // 0: none; reused after detach()
 
-  // `client` must outlive the hub. Its listener must pass all changes and gaps to the hub.
-  explicit WatchHub(node::Client& client) : client_(client), interest_(client) {}
+  // `client` must outlive the hub. Its listener must pass on_changes() and on_gap() to the hub.
+  explicit WatchHub(node::Client& client)
+      : client_(client), interest_(client, [this](ChangeInterest::Visit& visit) { list_ranges(visit); }) {}
 
   // Delivers every change in `range` with a revision >= first to the sink, until detach() or on_detached(). Changes up
   // to the loop's current revision are not delivered, so the caller must have seen them or not need them.
@@ -83,13 +84,18 @@ class WatchHub {
     std::vector<EventRef<Events>> events;  // matching changes of this turn
   };
 
+  void list_ranges(ChangeInterest::Visit& visit) const {
+    for (const Entry& entry : entries_) {
+      if (entry.sink != nullptr) visit(entry.range);
+    }
+  }
   void match(Events& events);
   void dispatch();
   void release(uint32_t slot);
 
   const node::Client& client_;
   ChangeInterest interest_;
-  RangeIndex index_;
+  store::RangeIndex index_;
   std::vector<Entry> entries_{1};  // slot 0 stays unused
   std::vector<uint32_t> free_;
   std::vector<uint32_t> touched_;  // slots with events
@@ -116,7 +122,7 @@ typename WatchHub<Events>::AttachmentId WatchHub<Events>::attach(const store::Ke
   entry.sink = &sink;
   entry.token = token;
   index_.insert(range, slot);
-  interest_.on_watcher();
+  interest_.on_watcher(range);
   return slot;
 }
 
@@ -134,7 +140,8 @@ template <class Events>
 void WatchHub<Events>::on_changes(std::span<const store::ChangeBatchPtr> batches) {
   if (batches.empty()) return;
   seen_ = std::max(seen_, batches.back()->revision);
-  if (index_.empty()) return interest_.on_unwatched_changes();
+  interest_.on_changes({.batches = batches.size(), .watchers = index_.size()});
+  if (index_.empty()) return;
   std::vector<Events> events;
   events.reserve(batches.size());  // EventRefs point into the vector, so it must not be reallocated
   for (const store::ChangeBatchPtr& batch : batches) match(events.emplace_back(batch));

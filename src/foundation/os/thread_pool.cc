@@ -11,6 +11,7 @@
 #include <mutex>
 #include <system_error>
 #include <thread>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -67,7 +68,10 @@ PoolThread& this_pool_thread() {
 class PoolStrand final : public ThreadPool::Strand {
  public:
   PoolStrand(std::string name, int epoll, int descriptor, Task run)
-      : name_(std::move(name)), epoll_(epoll), descriptor_(descriptor), run_(std::move(run)) {
+      : name_(std::move(name)), epoll_(epoll), descriptor_(descriptor), run_(std::move(run)) {}
+
+  // Lets the threads of the pool receive the strand's events.
+  void open() {
     // Edge-triggered, so that each write wakes one thread and the counter needs no read.
     set_event(epoll_, EPOLL_CTL_ADD, bell_.get(), EPOLLIN | EPOLLET, on_bell_);
     if (descriptor_ >= 0) watch(EPOLL_CTL_ADD);
@@ -107,6 +111,7 @@ class PoolStrand final : public ThreadPool::Strand {
   // Runs the strand until it has no work. If another thread runs the strand, that thread repeats `run` instead.
   void serve(PoolThread& thread, const PoolEvent* event) {
     std::unique_lock lock(mutex_);
+    if (event != nullptr) ++wake_ups_;
     if (event != nullptr && event->readable) watched_ = false;
     if (event != nullptr && !event->readable) rung_ = false;
     again_ = true;
@@ -128,6 +133,10 @@ class PoolStrand final : public ThreadPool::Strand {
   }
 
   const std::string& name() const { return name_; }
+  uint64_t wake_ups() {
+    const std::lock_guard lock(mutex_);
+    return wake_ups_;
+  }
   double busy_seconds() {
     const std::lock_guard lock(mutex_);
     return std::chrono::duration<double>(running_ ? busy_ + (PoolClock::now() - began_) : busy_).count();
@@ -154,6 +163,7 @@ class PoolStrand final : public ThreadPool::Strand {
   bool closed_ = false;
   PoolClock::time_point began_;
   PoolClock::duration busy_{};
+  uint64_t wake_ups_ = 0;
 };
 
 void wake_requested(PoolThread& thread) {
@@ -183,12 +193,9 @@ struct ThreadPool::Impl {
         CHECK(errno == EINTR, "epoll_wait: {}", pool_error());
         continue;
       }
-      {
-        const std::lock_guard lock(mutex);
-      }  // add() may not have finished the strand yet
+      std::ignore = added.load(std::memory_order_acquire);
       const auto* const payload = static_cast<const PoolEvent*>(event.data.ptr);
       if (payload->strand == nullptr) return;
-      wake_ups.fetch_add(1, std::memory_order_relaxed);
       payload->strand->serve(thread, payload);
       follow_requests(thread);
     }
@@ -198,7 +205,8 @@ struct ThreadPool::Impl {
   const Descriptor end = pool_descriptor(::eventfd(0, EFD_CLOEXEC));  // level-triggered, so that all threads see it
   PoolEvent on_end;
   std::string name;
-  std::atomic<uint64_t> wake_ups = 0;
+  // Orders the construction of a strand before its first event, without a lock that all threads would share.
+  std::atomic<size_t> added = 0;
   std::mutex mutex;  // guards the following
   std::vector<std::unique_ptr<PoolStrand>> strands;
   std::vector<std::thread> threads;
@@ -220,8 +228,11 @@ ThreadPool::Strand& ThreadPool::add(std::string name, int descriptor, Task run) 
     name_this_thread(fmt::format("{}-{}", impl->name, number));
     impl->serve();
   });
-  return *impl_->strands.emplace_back(
+  PoolStrand& strand = *impl_->strands.emplace_back(
       std::make_unique<PoolStrand>(std::move(name), impl_->epoll.get(), descriptor, std::move(run)));
+  impl_->added.fetch_add(1, std::memory_order_release);
+  strand.open();
+  return strand;
 }
 
 void ThreadPool::before_short_work() {
@@ -236,11 +247,13 @@ void ThreadPool::measure(env::MetricPage& page) const {
                               "Time during which a loop or a disk worker had a thread. A rate near 1 shows the limit."};
   constexpr env::Metric kWakeUps{"witan_thread_wake_ups_total", env::MetricKind::Counter,
                                  "Wake-ups of the threads that run the loops."};
-  page.add(kWakeUps, static_cast<double>(impl_->wake_ups.load(std::memory_order_relaxed)));
+  uint64_t wake_ups = 0;
   const std::lock_guard lock(impl_->mutex);
   for (const auto& strand : impl_->strands) {
     page.add(kBusy, strand->busy_seconds(), fmt::format("loop=\"{}\"", strand->name()));
+    wake_ups += strand->wake_ups();
   }
+  page.add(kWakeUps, static_cast<double>(wake_ups));
 }
 
 }  // namespace witan::os

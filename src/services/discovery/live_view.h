@@ -69,6 +69,8 @@ class LiveView final : private node::ChangeListener {
   };
 
   void on_changes(std::span<const store::ChangeBatchPtr> batches) override;
+  // Only the last revision matters to the view.
+  void on_unwatched_changes(std::span<const store::ChangeBatchPtr> batches) override { on_changes(batches.last(1)); }
   void on_gap(store::Revision from, store::Revision to) override;
   void on_view(const node::View& view) override;
   void on_access() override;

@@ -88,6 +88,7 @@ class TestApi final : private node::ChangeListener {
 
  private:
   void on_changes(std::span<const store::ChangeBatchPtr> batches) override { service.watches().on_changes(batches); }
+  void on_unwatched_changes(std::span<const store::ChangeBatchPtr> /*batches*/) override {}
   void on_gap(store::Revision from, store::Revision to) override { service.watches().on_gap(from, to); }
   void on_view(const node::View&) override {}
   void on_stop() override {}

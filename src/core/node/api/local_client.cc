@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <span>
 #include <utility>
 
 #include "core/node/ports/asker.h"
@@ -66,21 +67,23 @@ void LocalClient::send() {
   });
 }
 
+void LocalClient::receive_changes(const PageSpan& span) {
+  const ChangePosition begin = std::max(span.begin, received_);
+  if (begin >= span.end) return;
+  received_ = span.end;
+  const auto batches = std::span(span.page->batches).subspan(begin - span.page->first, span.end - begin);
+  revision_ = batches.back()->revision;
+  if (listener_ == nullptr) return;
+  span.unwatched_as_of == interests_ ? listener_->on_unwatched_changes(batches) : listener_->on_changes(batches);
+}
+
 void LocalClient::receive(std::vector<Delivery> deliveries) {
-  const auto end_run = [this] {
-    if (run_.empty()) return;
-    revision_ = run_.back()->revision;
-    if (listener_ != nullptr) listener_->on_changes(run_);
-    run_.clear();
-  };
   for (Delivery& delivery : deliveries) {
-    if (auto* news = std::get_if<News>(&delivery)) {
-      backlog_->bytes.fetch_sub(news->bytes, std::memory_order_relaxed);
-      run_.push_back(std::move(news->batch));
-      continue;
-    }
-    end_run();
-    if (auto* reply = std::get_if<ProposalReply>(&delivery)) {
+    if (const auto* span = std::get_if<PageSpan>(&delivery)) {
+      receive_changes(*span);
+    } else if (const auto* end = std::get_if<PageEnd>(&delivery)) {
+      backlog_->bytes.fetch_sub(end->bytes, std::memory_order_relaxed);
+    } else if (auto* reply = std::get_if<ProposalReply>(&delivery)) {
       reply->done(std::move(reply->outcome));
     } else if (auto* read = std::get_if<ReadReply>(&delivery)) {
       read->done(std::move(read->answer));
@@ -105,7 +108,6 @@ void LocalClient::receive(std::vector<Delivery> deliveries) {
       listener_->on_stop();
     }
   }
-  end_run();
 }
 
 void LocalClient::set_access(auth::TablesPtr tables) {
@@ -139,7 +141,15 @@ void LocalClient::listen(ChangeListener& listener) {
   ask(&QueryPort::attach);
 }
 
-void LocalClient::wake_for(std::vector<store::KeyRange> ranges) { ask(&QueryPort::wake_for, std::move(ranges)); }
+void LocalClient::wake_for(std::vector<store::KeyRange> ranges) {
+  ++interests_;
+  ask(&QueryPort::wake_for, std::move(ranges));
+}
+
+void LocalClient::wake_also_for(store::KeyRange range) {
+  ++interests_;
+  ask(&QueryPort::wake_also_for, std::move(range));
+}
 
 void LocalClient::propose(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) {
   Blob command = encode(caller, body);

@@ -23,6 +23,7 @@ class LocalClient final : public Client, public DeliveryPort {
 
   ClientAddress address();
   void receive(std::vector<Delivery> deliveries) override;
+  void receive_changes(const PageSpan& span) override;
 
   uint64_t cluster_id() const override { return cluster_id_; }
   MemberId member_id() const override { return member_id_; }
@@ -32,6 +33,7 @@ class LocalClient final : public Client, public DeliveryPort {
   void note_missing(const auth::TriedCaller& caller, const auth::MissingRight& missing) override;
   void listen(ChangeListener& listener) override;
   void wake_for(std::vector<store::KeyRange> ranges) override;
+  void wake_also_for(store::KeyRange range) override;
   void propose(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) override;
   ProposalTicket propose_as(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) override;
   using Client::read;
@@ -107,7 +109,8 @@ class LocalClient final : public Client, public DeliveryPort {
   store::Revision revision_{0};
   std::vector<Submission> outgoing_;  // of this turn
   env::OncePerTurn send_later_{loop_, [this] { send(); }};
-  std::vector<store::ChangeBatchPtr> run_;  // consecutive batches of a delivery
+  ChangePosition received_ = 0;  // the listener has the batches before this position
+  uint64_t interests_ = 0;       // calls of wake_for() and wake_also_for()
 };
 
 }  // namespace witan::node

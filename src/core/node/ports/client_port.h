@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "core/node/client.h"
+#include "core/node/ports/change_page.h"
 #include "core/node/ports/sender.h"
 #include "foundation/env/loop.h"
 
@@ -70,8 +71,8 @@ class RequestPort {
 
 // ---- From the state to an API loop --------------------------------------------------------------
 
-struct News {
-  store::ChangeBatchPtr batch;
+// The client has received all spans of a page.
+struct PageEnd {
   size_t bytes = 0;  // counted in the backlog
 };
 struct ProposalReply {
@@ -92,17 +93,18 @@ struct Attached {
   auth::TablesPtr access;
 };
 struct Stopping {};
-using Delivery =
-    std::variant<News, ProposalReply, ReadReply, Gap, View, Attached, Stopping, Task, SessionNews, auth::TablesPtr>;
+using Delivery = std::variant<PageSpan, PageEnd, ProposalReply, ReadReply, Gap, View, Attached, Stopping, Task,
+                              SessionNews, auth::TablesPtr>;
 
 class DeliveryPort {
  public:
   virtual ~DeliveryPort() = default;
   // Called on the API loop.
   virtual void receive(std::vector<Delivery> deliveries) = 0;
+  virtual void receive_changes(const PageSpan& span) = 0;
 };
 
-// Bytes of change batches that were posted to a loop and are not handled yet. Both loops write the counter.
+// Bytes of the pages whose end was posted to a loop and is not handled yet. Both loops write the counter.
 struct Backlog {
   std::atomic<size_t> bytes{0};
 };

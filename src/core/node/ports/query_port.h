@@ -30,6 +30,7 @@ class QueryPort {
   // Starts the delivery of changes.
   virtual void attach(ClientId client) = 0;
   virtual void wake_for(ClientId client, std::vector<store::KeyRange> ranges) = 0;
+  virtual void wake_also_for(ClientId client, store::KeyRange range) = 0;
   virtual void history(ClientId client, const Asker& asker, HistoryRequest request, Reply<Answer<History>> done) = 0;
   virtual void read_past(ClientId client, const Asker& asker, PastReader reader,
                          Reply<Answer<store::Revision>> done) = 0;

@@ -123,6 +123,10 @@ void ClientQueries::wake_for(ClientId client, std::vector<store::KeyRange> range
   state_.subscribers().wake_for(client, std::move(ranges));
 }
 
+void ClientQueries::wake_also_for(ClientId client, store::KeyRange range) {
+  state_.subscribers().wake_also_for(client, std::move(range));
+}
+
 void ClientQueries::history(ClientId client, const Asker& asker, HistoryRequest request, Reply<Answer<History>> done) {
   if (!asker.may_read(state_.store(), request.ranges, request.from)) {
     return answer(client, std::move(done), std::unexpected(permission_denied()));

@@ -18,6 +18,7 @@ class ClientQueries final : public QueryPort {
 
   void attach(ClientId client) override;
   void wake_for(ClientId client, std::vector<store::KeyRange> ranges) override;
+  void wake_also_for(ClientId client, store::KeyRange range) override;
   void history(ClientId client, const Asker& asker, HistoryRequest request, Reply<Answer<History>> done) override;
   void read_past(ClientId client, const Asker& asker, PastReader reader, Reply<Answer<store::Revision>> done) override;
   void read_log(ClientId client, const Asker& asker, LogRange range, Reply<Answer<LogPage>> done) override;

@@ -302,7 +302,7 @@ void StateMachine::tick() {
   proposer_.expire(loop_.now());
   reads_.expire(loop_.now());
   subscribers_.report_gaps();
-  subscribers_.wake_all();
+  subscribers_.end_old_page();
   wake_consensus();
   // The connection to the leader may have been restored without another event.
   proposer_.send_held();

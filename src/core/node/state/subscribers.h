@@ -1,13 +1,20 @@
 // Subscribers: the clients on the API loops. Sends to each loop one sequence of changes and replies in apply order
 // (core F1), and a gap instead of the changes that a loop is too slow for (core F4). Runs on the state's loop.
+//
+// The cost of a change does not depend on the clients that do not watch it (core F6). The change is appended to a page
+// that all loops share, and an index finds its watchers. Every other client has one quiet task in its inbox, with the
+// tail of the page. Only a client that has run that task gets another one.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <utility>
 #include <vector>
 
+#include "core/node/ports/change_page.h"
 #include "core/node/ports/client_port.h"
+#include "core/store/range_index.h"
 #include "foundation/base/function.h"
 #include "foundation/env/loop.h"
 #include "foundation/env/once_per_turn.h"
@@ -18,7 +25,7 @@ class Subscribers {
  public:
   // `max_backlog_bytes`: see StateMachineOptions.
   Subscribers(env::Loop& loop, size_t max_backlog_bytes)
-      : max_backlog_bytes_(max_backlog_bytes), flush_later_(loop, [this] { flush(); }) {}
+      : loop_(loop), max_backlog_bytes_(max_backlog_bytes), flush_later_(loop, [this] { flush(); }) {}
 
   // Clients are added in the order of their ids.
   void add(ClientAddress client);
@@ -26,6 +33,7 @@ class Subscribers {
   void attach(ClientId client, Attached start);
   // See StateClient::wake_for().
   void wake_for(ClientId client, std::vector<store::KeyRange> ranges);
+  void wake_also_for(ClientId client, store::KeyRange range);
 
   // Appends to the client's sequence, which is sent in the next turn of the loop at the latest.
   void deliver(ClientId client, Delivery delivery);
@@ -50,34 +58,75 @@ class Subscribers {
 
   // Reports the changes that were dropped so far. Call it regularly, because no further change may come.
   void report_gaps();
-  // Sends all sequences now. A sequence of changes that its client does not need at once does not wake the loop.
+  // Releases the batches of a page that has not become full within a second. Call it regularly.
+  void end_old_page();
+  // Sends all sequences now. Changes that a client does not watch do not wake its loop.
   void flush();
-  // Wakes the loops that flush() has not woken. Call it regularly.
-  void wake_all();
 
  private:
-  // In the order in which flush() sends the sequences. The quiet ones are first, so that each loop has a change before
-  // a client has the reply to it. Replies precede events, because the first loop that is woken starts soonest.
-  enum class Urgency : uint8_t { Quiet, Reply, Event };
+  enum class Urgency : uint8_t { None, Event, Reply };
+  enum class State : uint8_t {
+    Detached,
+    Following,  // receives the batches of the present page
+    Slow,       // its backlog was full at the end of a page
+  };
 
   struct Subscriber {
     ClientAddress client;
+    State state = State::Detached;
     std::vector<Delivery> outbox;
-    Urgency urgency = Urgency::Quiet;  // of `outbox`
-    std::vector<store::KeyRange> wanted = {store::KeyRange::all()};
-    bool asleep = false;  // the last sequence was sent quietly
-    bool attached = false;
-    store::Revision missed_from{0};  // first revision that was dropped because of a full backlog; 0: none
+    Urgency urgency = Urgency::None;  // None: the client is not in `due_`, and `outbox` is empty
+    std::vector<store::KeyRange> watched;
+    uint64_t interests = 0;           // calls of wake_for() and wake_also_for()
+    ChangePosition sent = 0;          // earlier batches were put into `outbox`
+    bool has_watched_change = false;  // from `sent` on
+    std::shared_ptr<PageTail> tail;   // is open and begins at `sent`; null if `sent` is `end_`
+    store::Revision missed_from{0};   // first revision that was dropped because of a full backlog; 0: none
     store::Revision missed_to{0};
   };
+  // 64 clients with consecutive ids. A client with a bit in either word gets a new tail with the next changes.
+  struct Group {
+    std::shared_ptr<TakenTails> taken = std::make_shared<TakenTails>(0);
+    uint64_t without_tail = 0;
+  };
 
-  static void close_gap(Subscriber& subscriber);
-  static void raise(Subscriber& subscriber);
-  static void send(Subscriber& subscriber);
-  static void wake(Subscriber& subscriber);
+  // The subscriber receives all batches from the next one on.
+  void follow(Subscriber& subscriber);
+  void watch(Subscriber& subscriber, store::KeyRange range);
+  // Ends the span that was matched against the former ranges.
+  void begin_new_interest(Subscriber& subscriber);
+  void append(Subscriber& subscriber, Delivery&& delivery, Urgency urgency);
+  // Makes the next flush() send the subscriber's sequence.
+  void raise(Subscriber& subscriber, Urgency urgency);
+  // These two are called before the batch is appended to the page.
+  void find_watchers(const store::ChangeBatch& batch);
+  void on_watched(Subscriber& subscriber);
+  PageSpan unsent_span(const Subscriber& subscriber) const;
+  // The caller calls raise() or sends the outbox.
+  void add_unsent_changes(Subscriber& subscriber);
+  void end_page();
+  // Adds `revision` to the gap of a slow subscriber, or lets the subscriber follow again.
+  void skip_or_resume(Subscriber& subscriber, store::Revision revision);
+  void close_gap(Subscriber& subscriber);
+  // Extends the open tails to the newest batch, and replaces the other tails.
+  void publish();
+  void send_tail(Subscriber& subscriber);
+  void request_tail(ClientId client);
+  void close_tail(Subscriber& subscriber) const;
+  void send(Subscriber& subscriber);
 
+  env::Loop& loop_;
   const size_t max_backlog_bytes_;
   std::vector<Subscriber> subscribers_;  // by client id
+  std::vector<Group> groups_;
+  std::vector<ClientId> due_;   // have something for flush()
+  std::vector<ClientId> slow_;  // are in State::Slow
+  store::RangeIndex watchers_;  // the ids of the clients, by their watched ranges
+  std::vector<ClientId> found_;
+  std::shared_ptr<ChangePage> page_;  // null from the end of a page until the next batch
+  ChangePosition end_ = 0;            // of the next batch
+  size_t page_bytes_ = 0;
+  Instant page_begun_;
   env::OncePerTurn flush_later_;
 };
 

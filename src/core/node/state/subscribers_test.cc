@@ -127,9 +127,10 @@ TEST_F(QuietChanges, ArriveBeforeTheNextReply) {
   EXPECT_EQ(arrived(), (Lines{"changes 2", "reply 2"}));
 }
 
-TEST_F(QuietChanges, ArriveAtTheNextTick) {
+TEST_F(QuietChanges, ArriveAfterASecond) {
   EXPECT_EQ(after(batch_of(2, "a")), Lines{});
-  subscribers.wake_all();
+  loop.run_for(seconds(1));
+  subscribers.end_old_page();
   EXPECT_EQ(arrived(), Lines{"changes 2"});
 }
 

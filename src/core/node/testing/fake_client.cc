@@ -6,6 +6,7 @@
 #include <fmt/ranges.h>
 
 #include "core/node/ports/asker.h"
+#include "core/node/ports/change_page.h"
 #include "core/store/feature_level.h"
 #include "core/store/past.h"
 #include "foundation/base/check.h"
@@ -56,7 +57,10 @@ void FakeClient::deliver(store::ChangeBatchPtr batch) {
   if (batch == nullptr || gap_from_) return;
   loop_.post([this, batch] {
     revision_ = batch->revision;
-    if (listener_ != nullptr) listener_->on_changes({&batch, 1});
+    if (listener_ == nullptr) return;
+    bool is_watched = false;
+    for_each_watchable_key(*batch, [&](std::string_view key) { is_watched = is_watched || wakes_for(key); });
+    is_watched ? listener_->on_changes({&batch, 1}) : listener_->on_unwatched_changes({&batch, 1});
   });
 }
 

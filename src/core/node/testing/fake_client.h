@@ -84,6 +84,7 @@ class FakeClient final : public Client {
   store::Revision revision() const override { return revision_; }
   void listen(ChangeListener& listener) override { listener_ = &listener; }
   void wake_for(std::vector<store::KeyRange> ranges) override { woken_for_ = std::move(ranges); }
+  void wake_also_for(store::KeyRange range) override { woken_for_.push_back(std::move(range)); }
   void propose(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) override;
   ProposalTicket propose_as(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) override;
   using Client::read;

@@ -1,4 +1,4 @@
-#include "core/serving/range_index.h"
+#include "core/store/range_index.h"
 
 #include <gtest/gtest.h>
 
@@ -9,20 +9,20 @@
 
 #include "foundation/base/rng.h"
 
-namespace witan::api {
+namespace witan::store {
 namespace {
 
 TEST(RangeIndexTest, FindsTheSameItemsAsALinearSearch) {
   Rng rng(6);
   for (int round = 0; round < 20; ++round) {
     RangeIndex index;
-    std::vector<std::pair<store::KeyRange, uint32_t>> all;
+    std::vector<std::pair<KeyRange, uint32_t>> all;
     uint32_t last = 0;
     const auto key = [&] { return std::string(1 + rng.below(2), static_cast<char>('a' + rng.below(8))); };
     for (int i = 0; i < 600; ++i) {
       if (all.empty() || rng.chance(3, 5)) {
-        store::KeyRange range{key(), rng.chance(1, 4) ? "" : key()};
-        if (rng.chance(1, 3)) range = store::KeyRange::single(range.begin);
+        KeyRange range{key(), rng.chance(1, 4) ? "" : key()};
+        if (rng.chance(1, 3)) range = KeyRange::single(range.begin);
         index.insert(range, ++last);
         all.emplace_back(range, last);
       } else {
@@ -46,4 +46,4 @@ TEST(RangeIndexTest, FindsTheSameItemsAsALinearSearch) {
 }
 
 }  // namespace
-}  // namespace witan::api
+}  // namespace witan::store

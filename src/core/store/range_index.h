@@ -14,20 +14,20 @@
 
 #include "core/store/types.h"
 
-namespace witan::api {
+namespace witan::store {
 
-// Items are numbers chosen by the caller. A range may have several items; each (range, item) pair may be inserted only
-// once.
+// Items are numbers chosen by the caller. A range may have several items. A (range, item) pair that is inserted twice
+// must be erased twice.
 class RangeIndex {
  public:
   RangeIndex();
   ~RangeIndex();
 
-  void insert(const store::KeyRange& range, uint32_t item);
+  void insert(const KeyRange& range, uint32_t item);
   // Requires that the pair was inserted.
-  void erase(const store::KeyRange& range, uint32_t item);
+  void erase(const KeyRange& range, uint32_t item);
 
-  // Appends every item whose range contains `key`, each once.
+  // Appends the item of every pair whose range contains `key`.
   void find(std::string_view key, std::vector<uint32_t>& out) const;
 
   bool empty() const { return size_ == 0; }
@@ -43,13 +43,13 @@ class RangeIndex {
     size_t operator()(std::string_view key) const;
   };
 
-  static bool is_single(const store::KeyRange& range);
+  static bool is_single(const KeyRange& range);
   static void remove_item(Items& items, uint32_t item);
   static void refresh(Node& node);
   static void rotate_left(Link& link);
   static void rotate_right(Link& link);
-  void insert_into(Link& link, const store::KeyRange& range, uint32_t item);
-  void erase_from(Link& link, const store::KeyRange& range, uint32_t item);
+  void insert_into(Link& link, const KeyRange& range, uint32_t item);
+  void erase_from(Link& link, const KeyRange& range, uint32_t item);
   static void drop(Link& link);
 
   absl::flat_hash_map<std::string, Items, KeyHash, std::equal_to<>> singles_;
@@ -58,4 +58,4 @@ class RangeIndex {
   size_t size_ = 0;
 };
 
-}  // namespace witan::api
+}  // namespace witan::store

@@ -1,29 +1,30 @@
-#include "core/serving/range_index.h"
+#include "core/store/range_index.h"
 
 #include <algorithm>
 #include <compare>
 #include <utility>
 
+#include <absl/container/inlined_vector.h>
 #include <absl/hash/hash.h>
 #include <absl/strings/string_view.h>
 
 #include "foundation/base/check.h"
 
-namespace witan::api {
+namespace witan::store {
 namespace {
 
 // An empty end is greater than every key.
 bool ends_before(const std::string& a, const std::string& b) { return !a.empty() && (b.empty() || a < b); }
 bool contains_before_end(std::string_view key, const std::string& end) { return end.empty() || key < end; }
 
-std::strong_ordering order(const store::KeyRange& a, const store::KeyRange& b) {
+std::strong_ordering order_of_ranges(const KeyRange& a, const KeyRange& b) {
   if (const auto by_begin = a.begin <=> b.begin; by_begin != 0) return by_begin;
   return a.end <=> b.end;
 }
 
 // Finisher of splitmix64. The priorities do not depend on the ranges that clients choose, and are the same in every
 // run.
-uint64_t mix(uint64_t x) {
+uint64_t treap_priority(uint64_t x) {
   x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9u;
   x = (x ^ (x >> 27)) * 0x94d049bb133111ebu;
   return x ^ (x >> 31);
@@ -33,7 +34,7 @@ uint64_t mix(uint64_t x) {
 
 // Node of a treap: a search tree by range and a heap by priority. `furthest` makes it an interval tree.
 struct RangeIndex::Node {
-  store::KeyRange range;
+  KeyRange range;
   std::string furthest;  // the largest end in this subtree; empty: unbounded
   Items items;           // never empty
   uint64_t priority = 0;
@@ -47,11 +48,11 @@ size_t RangeIndex::KeyHash::operator()(std::string_view key) const {
 RangeIndex::RangeIndex() = default;
 RangeIndex::~RangeIndex() = default;
 
-bool RangeIndex::is_single(const store::KeyRange& range) {
+bool RangeIndex::is_single(const KeyRange& range) {
   return range.end.size() == range.begin.size() + 1 && range.end.back() == '\0' && range.end.starts_with(range.begin);
 }
 
-void RangeIndex::insert(const store::KeyRange& range, uint32_t item) {
+void RangeIndex::insert(const KeyRange& range, uint32_t item) {
   ++size_;
   if (is_single(range)) {
     singles_[range.begin].push_back(item);
@@ -60,7 +61,7 @@ void RangeIndex::insert(const store::KeyRange& range, uint32_t item) {
   }
 }
 
-void RangeIndex::erase(const store::KeyRange& range, uint32_t item) {
+void RangeIndex::erase(const KeyRange& range, uint32_t item) {
   --size_;
   if (!is_single(range)) return erase_from(root_, range, item);
   const auto it = singles_.find(range.begin);
@@ -102,16 +103,16 @@ void RangeIndex::rotate_right(Link& link) {
   refresh(*link);
 }
 
-void RangeIndex::insert_into(Link& link, const store::KeyRange& range, uint32_t item) {
+void RangeIndex::insert_into(Link& link, const KeyRange& range, uint32_t item) {
   if (!link) {
     link = std::make_unique<Node>();
     link->range = range;
     link->furthest = range.end;
     link->items.push_back(item);
-    link->priority = mix(++priority_ * 0x9e3779b97f4a7c15u);
+    link->priority = treap_priority(++priority_ * 0x9e3779b97f4a7c15u);
     return;
   }
-  const auto side = order(range, link->range);
+  const auto side = order_of_ranges(range, link->range);
   if (side == 0) {
     link->items.push_back(item);
     return;
@@ -126,9 +127,9 @@ void RangeIndex::insert_into(Link& link, const store::KeyRange& range, uint32_t 
   refresh(*link);
 }
 
-void RangeIndex::erase_from(Link& link, const store::KeyRange& range, uint32_t item) {
+void RangeIndex::erase_from(Link& link, const KeyRange& range, uint32_t item) {
   CHECK(link != nullptr, "erasing a range that is not watched");
-  const auto side = order(range, link->range);
+  const auto side = order_of_ranges(range, link->range);
   if (side == 0) {
     remove_item(link->items, item);
     if (link->items.empty()) drop(link);
@@ -161,7 +162,7 @@ void RangeIndex::find(std::string_view key, std::vector<uint32_t>& out) const {
     if (it != singles_.end()) out.insert(out.end(), it->second.begin(), it->second.end());
   }
   // Visits the tree in order, but skips subtrees whose ranges all end before the key.
-  std::vector<const Node*> stack;
+  absl::InlinedVector<const Node*, 32> stack;
   const Node* node = root_.get();
   while (node != nullptr || !stack.empty()) {
     if (node != nullptr && contains_before_end(key, node->furthest)) {
@@ -178,4 +179,4 @@ void RangeIndex::find(std::string_view key, std::vector<uint32_t>& out) const {
   }
 }
 
-}  // namespace witan::api
+}  // namespace witan::store
