@@ -1,7 +1,6 @@
 #include "api/zookeeper/results.h"
 
 #include <algorithm>
-#include <array>
 #include <deque>
 #include <optional>
 #include <span>
@@ -87,19 +86,34 @@ EncodedReply encode_failed_write(const ReplyHeader& header, const ReplyForm& for
   return with_body(header, MultiReply{.results = results});
 }
 
-EncodedReply encode_names_result(const ReplyHeader& header, OpCode op, const ReadItem& item, const Root& root) {
-  std::vector<std::string_view> names;
-  names.reserve(item.names.size());
-  for (const std::string& name : item.names) {
-    if (op != OpCode::GetEphemerals) {
-      names.push_back(name);
-    } else if (const auto path = root.to_client(name)) {
-      names.push_back(*path);
-    }
+// Appends the names of a block, and returns their number. Leaves out ephemeral znodes outside the client's root.
+size_t encode_block(Chain& out, store::NameList::BlockView block, OpCode op, const Root& root) {
+  if (op != OpCode::GetEphemerals) {
+    // The block is copied, because the memory budget does not count shared bytes, and the reply may outlive the cache.
+    // A chain of its own has the exact size, so that the bytes are copied only once.
+    out.append(Chain(block.bytes));
+    return block.count;
   }
-  ChildrenReply body{.children = names, .stat = {}};
-  if (op == OpCode::GetChildren2) body.stat = stat_of(item.stat);
-  return with_body(header, body);
+  std::vector<std::string_view> stored;
+  block.append_to(stored);
+  std::vector<std::string_view> paths;
+  for (const std::string_view name : stored) {
+    if (const auto path = root.to_client(name)) paths.push_back(*path);
+  }
+  encode_names(out, paths);
+  return paths.size();
+}
+
+EncodedReply encode_names_result(const ReplyHeader& header, OpCode op, const ReadItem& item, const Root& root) {
+  Chain names;
+  size_t count = 0;
+  for (size_t i = 0; i < item.names.block_count(); ++i) count += encode_block(names, item.names.block(i), op, root);
+  Chain body;
+  encode_children(body, count, std::move(names),
+                  op == OpCode::GetChildren2 ? std::optional(stat_of(item.stat)) : std::nullopt);
+  EncodedReply out{.packet = {}, .zxid = header.zxid, .error = ErrorCode::Ok};
+  encode_reply(out.packet, header, std::move(body));
+  return out;
 }
 
 EncodedReply encode_multi_read(const ReplyHeader& header, std::span<const OpCode> parts,
@@ -113,7 +127,7 @@ EncodedReply encode_multi_read(const ReplyHeader& header, std::span<const OpCode
     } else if (parts[i] == OpCode::GetData) {
       results.emplace_back(DataReply{.data = item.value, .stat = stat_of(item.stat)});
     } else {
-      const auto& children = names.emplace_back(item.names.begin(), item.names.end());
+      const auto& children = names.emplace_back(item.names.views());
       results.emplace_back(ChildrenReply{.children = children, .stat = {}});
     }
   }
@@ -213,8 +227,8 @@ bool LongResult::is_long(const store::ZnodeReadsResult& result) {
 
 bool LongResult::encode_slice() {
   size_t left = kNamesAtOnce;
-  for (; part_ < result_.items.size(); ++part_, name_ = 0, count_ = 0) {
-    ReadItem& item = result_.items[part_];
+  for (; part_ < result_.items.size(); ++part_, block_ = 0, count_ = 0) {
+    const ReadItem& item = result_.items[part_];
     if (!encode_names_of(item, left)) return false;
     if (form_.op != OpCode::MultiRead) {
       const bool with_stat = form_.op == OpCode::GetChildren2;
@@ -230,23 +244,13 @@ bool LongResult::encode_slice() {
   return true;
 }
 
-// Encodes at most `left` names, and subtracts their number. Returns whether all names of the item are encoded. Frees
-// names as soon as they are encoded, because freeing all of them at once would take long.
-bool LongResult::encode_names_of(ReadItem& item, size_t& left) {
-  while (name_ < item.names.size()) {
+// Encodes about `left` names, and subtracts their number. Returns whether all names of the item are encoded.
+bool LongResult::encode_names_of(const ReadItem& item, size_t& left) {
+  for (; block_ < item.names.block_count(); ++block_) {
     if (left == 0) return false;
-    std::array<std::string_view, 64> some;
-    size_t found = 0;
-    const size_t end = std::min({name_ + some.size(), name_ + left, item.names.size()});
-    for (size_t i = name_; i < end; ++i) {
-      std::optional<std::string_view> name = item.names[i];
-      if (form_.op == OpCode::GetEphemerals) name = root_.to_client(*name);
-      if (name) some[found++] = *name;
-    }
-    encode_names(names_, std::span(some).first(found));
-    count_ += found;
-    left -= end - name_;
-    for (; name_ < end; ++name_) item.names[name_] = {};
+    const store::NameList::BlockView block = item.names.block(block_);
+    count_ += encode_block(names_, block, form_.op, root_);
+    left -= std::min(left, block.count);
   }
   return true;
 }

@@ -69,14 +69,14 @@ class LongResult {
   size_t result_bytes() const { return result_.bytes; }
 
  private:
-  bool encode_names_of(store::ZnodeReadsResult::Item& item, size_t& left);
+  bool encode_names_of(const store::ZnodeReadsResult::Item& item, size_t& left);
   void encode_part_of(const store::ZnodeReadsResult::Item& item);
 
   const ReplyForm form_;
   store::ZnodeReadsResult result_;
   const Root& root_;
   size_t part_ = 0;   // index of the result's item that is being encoded
-  size_t name_ = 0;   // index of the next name of this item
+  size_t block_ = 0;  // index of the next block of names of this item
   Chain names_;       // the encoded names of this item ...
   size_t count_ = 0;  // ... and their number; names outside the client's root are left out
   Chain body_;

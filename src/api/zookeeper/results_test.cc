@@ -101,7 +101,7 @@ TEST(ResultsTest, SlicesEncodeTheSameReplyAsOnePiece) {
     } else if (i % 3 == 0) {
       item.value = Blob("x");
     } else {
-      item.names = {"a", "b", "c"};
+      for (const char* name : {"a", "b", "c"}) item.names.push_back(name);
     }
   }
   EXPECT_EQ(sliced(form, result, root), body_of(encode_read_result(kHeader, form, result, root)));

@@ -357,7 +357,7 @@ TEST(Reads, LongChildListShowsOneRevisionDuringWrites) {  // core P4a
   const auto& item = std::get<store::ZnodeReadsResult>((*list.answer)->reply.result).items.at(0);
   EXPECT_EQ(item.names.size(), 8'000U);
   EXPECT_EQ(item.stat.children, 8'000);
-  EXPECT_EQ(std::ranges::count(item.names, "later"), 0);
+  EXPECT_EQ(std::ranges::count(item.names.strings(), "later"), 0);
 }
 
 TEST(Reads, AbandonedReadIsStopped) {  // core P4a
@@ -373,8 +373,7 @@ TEST(Reads, AbandonedReadIsStopped) {  // core P4a
   EXPECT_FALSE(list.answer->has_value());
 }
 
-// Deleted keys that are still in history are examined, too.
-TEST(Reads, RangeOfDeletedKeysIsReadInSlices) {  // core P4a
+TEST(Reads, RangeOfDeletedKeysIsReadInOneSlice) {  // core S5
   Cluster cluster(1, [](Options& options) { options.read_slice = 50; });
   cluster.start();
   Member& member = cluster[0];
@@ -387,7 +386,7 @@ TEST(Reads, RangeOfDeletedKeysIsReadInSlices) {  // core P4a
   member.client().propose(Caller::member(), store::Put{.key = "x", .value = "v"},
                           [&](const Outcome&) { order += "wrote "; });
   ASSERT_TRUE(cluster.run_until([&] { return order.size() == 11; }));
-  EXPECT_EQ(order, "wrote read ");
+  EXPECT_EQ(order, "read wrote ");
 }
 
 TEST(Upkeep, HistoryIsCompactedBeforeWritesAreRefused) {  // core S3

@@ -535,7 +535,7 @@ TEST_P(SessionFaults, AppliedCommandsAreAPrefixOfTheSentOnes) {
 
     std::set<std::string> names;
     if (const auto item = cluster.look(member, base, store::ZnodeQuery::Children)) {
-      names.insert(item->names.begin(), item->names.end());
+      for (const std::string& name : item->names.strings()) names.insert(name);
     }
     bool done_so_far = true;
     for (uint64_t i = 0; i < last; ++i) {

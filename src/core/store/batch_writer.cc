@@ -182,12 +182,12 @@ void BatchWriter::retire_row(std::string_view path) {
 
 int64_t BatchWriter::delete_range(const KeyRangeView& range, std::vector<KeyVersion>* previous) {
   int64_t deleted = 0;
-  for (Index::Place place = state_.index.seek(range.begin); place.found() && range.contains(place.key());
-       state_.index.advance(place)) {
-    if (!place.chain().is_live()) continue;
+  for (Index::Place place = state_.index.seek(range.begin, Index::kPresent);
+       place.found() && range.contains(place.key()); state_.index.advance(place, Index::kPresent)) {
     if (previous != nullptr) previous->push_back({place.key(), place.chain().latest_ref()});
     change(place, VersionRef());
     ++deleted;
+    if (range.single) break;
   }
   return deleted;
 }

@@ -111,7 +111,7 @@ TEST(Builder, NodesKeepTheirStatDataAndAcl) {
   EXPECT_EQ(look(*store, "/").stat.created, Revision(0));
   EXPECT_EQ(look(*store, "/zookeeper").stat.children, 2);
   EXPECT_EQ(look(*store, "/zookeeper/quota").stat.children_ever, 1);
-  EXPECT_THAT(look(*store, "/", ZnodeQuery::Children).names, UnorderedElementsAre("a", "t", "zookeeper"));
+  EXPECT_THAT(look(*store, "/", ZnodeQuery::Children).names.strings(), UnorderedElementsAre("a", "t", "zookeeper"));
   std::string after;
   EXPECT_THAT(store->idle_znodes(WallTime{10'000}, after, 10, 10), UnorderedElementsAre("/t"));
   ASSERT_TRUE(store->lease(kSession));

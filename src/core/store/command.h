@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "core/auth/rights.h"
+#include "core/store/name_list.h"
 #include "core/store/recovery_commands.h"
 #include "core/store/restore_record.h"
 #include "core/store/types.h"
@@ -370,7 +371,7 @@ struct ZnodeReadsResult {
     ZnodeStat stat;
     Blob value;
     Blob acl;  // null: everybody may do everything
-    std::vector<std::string> names;
+    NameList names;
     int64_t count = 0;
     bool is_admin = false;  // with Acl: the client may see whole digests
   };

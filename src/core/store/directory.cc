@@ -43,6 +43,7 @@ Directory Directories::of(std::string_view path) const {
 std::optional<Directories::Effect> Directories::key_created(std::string_view key, Revision revision) {
   if (key.size() < 2 || !is_znode(key)) return std::nullopt;
   Effect effect;
+  child_cache_.invalidate(key, revision);
   if (has_children(key)) {
     effect.itself = false;  // the znode was implied and becomes explicit, so its parent does not change
     return effect;
@@ -53,6 +54,7 @@ std::optional<Directories::Effect> Directories::key_created(std::string_view key
     add_child(parent, revision);
     if (was_there) break;
     effect.implied.push_back(parent);
+    child_cache_.invalidate(parent, revision);
     znode = parent;
   }
   return effect;
@@ -61,6 +63,7 @@ std::optional<Directories::Effect> Directories::key_created(std::string_view key
 std::optional<Directories::Effect> Directories::key_deleted(std::string_view key, Revision revision) {
   if (key.size() < 2 || !is_znode(key)) return std::nullopt;
   Effect effect;
+  child_cache_.invalidate(key, revision);
   if (has_children(key)) {
     effect.itself = false;  // the znode becomes implied and keeps its counter (core T2)
     return effect;
@@ -71,6 +74,7 @@ std::optional<Directories::Effect> Directories::key_deleted(std::string_view key
     remove_child(parent, revision);
     if (path_exists(parent)) break;
     effect.implied.push_back(parent);
+    child_cache_.invalidate(parent, revision);
     znode = parent;
   }
   return effect;

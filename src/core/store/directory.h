@@ -7,6 +7,7 @@
 
 #include <absl/container/inlined_vector.h>
 
+#include "core/store/child_cache.h"
 #include "core/store/digest.h"
 #include "core/store/index.h"
 #include "core/store/store.h"
@@ -52,6 +53,7 @@ class Directories {
   Directory of(std::string_view path) const;
   bool has_row(std::string_view path) const { return rows_.find(path) != nullptr; }
 
+  ChildCache& child_cache() { return child_cache_; }
   Rows& rows() { return rows_; }
   const Rows& rows() const { return rows_; }
   // Replaces the row that was computed from the keys by a row of a snapshot. Returns false if the row contradicts the
@@ -73,6 +75,7 @@ class Directories {
   const Index& index_;
   DigestSum& digest_;
   Rows rows_;
+  ChildCache child_cache_;
   int64_t memory_ = 0;
   int64_t znodes_ = 0;
 };

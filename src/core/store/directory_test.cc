@@ -111,7 +111,7 @@ TEST(Directory, ListingChildrenEndsAfterTheLastChild) {
   reads.reads.push_back({.query = ZnodeQuery::Children, .path = "/d"});
   ZnodeReader reader = t.store.start_znodes(std::move(reads), LeaseId(0), {});
   EXPECT_TRUE(reader.step(10));
-  EXPECT_EQ(reader.finish().items.at(0).names, std::vector<std::string>{"a"});
+  EXPECT_EQ(reader.finish().items.at(0).names.strings(), std::vector<std::string>{"a"});
 }
 
 }  // namespace

@@ -52,12 +52,13 @@ bool HashReader::step(size_t budget) {
   Progress& p = *progress_;
   if (p.done) return true;
   size_t looked = 0;
-  for (Index::Cursor cursor = p.state.index.lower_bound(p.from); !cursor.done(); cursor.next()) {
+  const Index& index = p.state.index;
+  for (Index::Place place = index.seek(p.from, p.out.hashed); place.found(); index.advance(place, p.out.hashed)) {
     if (looked++ >= std::max<size_t>(budget, 1)) {
-      p.from = cursor.key();
+      p.from = place.key();
       return false;
     }
-    if (const Version* const version = cursor.chain().at(p.out.hashed)) p.add(cursor.key(), *version);
+    if (const Version* const version = place.chain().at(p.out.hashed)) p.add(place.key(), *version);
   }
   p.done = true;
   p.pin = Pin();

@@ -99,9 +99,26 @@ uint64_t Index::Leaf::count_live(uint32_t end) const {
       std::count_if(chains.begin(), chains.begin() + end, [](const VersionChain& c) { return c.is_live(); }));
 }
 
-uint64_t Index::Inner::count_live() const {
-  uint64_t sum = 0;
-  for (uint32_t i = 0; i <= count; ++i) sum += live[i];
+void Index::Summary::add(const Summary& other) {
+  live += other.live;
+  first = std::min(first, other.first);
+  last = std::max(last, other.last);
+}
+
+// The newest step of a chain may only have changed the value, so the known bound can be the better one.
+Index::Summary Index::Leaf::summarize(Revision last) const {
+  for (uint32_t i = 0; i < count; ++i) chains[i].prefetch();
+  Summary sum;
+  for (const VersionChain& chain : std::span(chains).first(count)) {
+    if (!chain.empty()) sum.add({chain.is_live() ? 1U : 0U, chain.revision_of(0), chain.latest_revision()});
+  }
+  sum.last = std::min(sum.last, last);
+  return sum;
+}
+
+Index::Summary Index::Inner::summarize() const {
+  Summary sum;
+  for (uint32_t i = 0; i <= count; ++i) sum.add(summaries[i]);
   return sum;
 }
 
@@ -177,45 +194,63 @@ const Version* Index::latest(std::string_view key) const {
   return chain == nullptr ? nullptr : chain->latest();
 }
 
-Index::Place Index::seek(std::string_view key) const {
+Index::Place Index::seek(std::string_view key, Revision at) const {
   Place place = find(key);
-  if (!place.found_) {
-    // The key is not in the index, so the place moves to the next one.
-    place.found_ = place.at_ < place.leaf_->count;
-    if (!place.found_) climb(place);
-  }
+  if (!place.found_ || !place.chain().is_live()) skip_absent(place, at);
   return place;
 }
 
-void Index::advance(Place& place) const {
-  if (++place.at_ == place.leaf_->count) climb(place);
+void Index::advance_to(Place& place, std::string_view key, Revision at) const {
+  place.at_ = place.leaf_->lower_bound(key).at;
+  if (place.at_ == place.leaf_->count) place = find(key);
+  skip_absent(place, at);
 }
 
-void Index::climb(Place& place) const {
-  place.found_ = false;
-  uint32_t depth = place.depth_;
-  while (depth > 0 && place.steps_[depth - 1].child == place.steps_[depth - 1].node->count) --depth;
-  if (depth == 0) return;
-  Place::Step& turn = place.steps_[depth - 1];
-  KeyBlock* node = turn.node->children[++turn.child];
-  for (; depth < place.depth_; ++depth) {
-    auto* const inner = static_cast<Inner*>(node);
-    place.steps_[depth] = {inner, 0};
-    node = inner->children[0];
+void Index::skip_absent(Place& place, Revision at) const {
+  for (place.found_ = true; place.found_; place.found_ = next_leaf(place, at)) {
+    const Summary& summary = summary_of(place);
+    if (summary.was_empty(at)) continue;
+    if (summary.has_same_keys_as(at)) {
+      while (place.at_ < place.leaf_->count && !place.chain().is_live()) ++place.at_;
+    }
+    if (place.at_ < place.leaf_->count) return;
   }
-  place.leaf_ = static_cast<Leaf*>(node);
-  place.at_ = 0;
-  place.found_ = true;  // only the root may be an empty leaf
+}
+
+// A depth-first search. A descent can fail, because each child may be empty for another reason: the keys of one child
+// were deleted before `at`, and those of the next child were created after `at`.
+bool Index::next_leaf(Place& place, Revision at) {
+  bool has_descended = false;
+  for (uint32_t depth = place.depth_; depth > 0;) {
+    Place::Step& step = place.steps_[depth - 1];
+    const Inner& node = *step.node;
+    uint32_t child = has_descended ? 0 : step.child + 1;
+    while (child <= node.count && node.summaries[child].was_empty(at)) ++child;
+    has_descended = child <= node.count;
+    if (!has_descended) {
+      --depth;
+      continue;
+    }
+    step.child = child;
+    if (depth == place.depth_) {
+      place.leaf_ = static_cast<Leaf*>(node.children[child]);
+      place.at_ = 0;
+      return true;
+    }
+    place.steps_[depth++].node = static_cast<Inner*>(node.children[child]);
+  }
+  return false;
 }
 
 // ---- Counting -----------------------------------------------------------------------------------
 
 void Index::add_live(const Place& place, int delta) {
-  const auto change = static_cast<uint64_t>(static_cast<int64_t>(delta));
-  live_ += change;
+  Summary change{.live = static_cast<uint64_t>(static_cast<int64_t>(delta)), .last = place.chain().latest_revision()};
+  if (delta > 0) change.first = change.last;
+  total_.add(change);
   for (uint32_t depth = 0; depth < place.depth_; ++depth) {
     const Place::Step& step = place.steps_[depth];
-    step.node->live[step.child] += change;
+    step.node->summaries[step.child].add(change);
   }
 }
 
@@ -226,7 +261,7 @@ uint64_t Index::rank(std::string_view key) const {
     const auto* const inner = static_cast<const Inner*>(node);
     const KeyBlock::Found found = inner->lower_bound(key);
     const uint32_t child = found.at + (found.equal ? 1 : 0);
-    for (uint32_t i = 0; i < child; ++i) before += inner->live[i];
+    for (uint32_t i = 0; i < child; ++i) before += inner->summaries[i].live;
     node = inner->children[child];
   }
   return before + static_cast<const Leaf*>(node)->count_live(node->lower_bound(key).at);
@@ -234,7 +269,56 @@ uint64_t Index::rank(std::string_view key) const {
 
 uint64_t Index::count_live(std::string_view begin, const std::string_view* end) const {
   if (end != nullptr && *end <= begin) return 0;
-  return (end == nullptr ? live_ : rank(*end)) - rank(begin);
+  return (end == nullptr ? live() : rank(*end)) - rank(begin);
+}
+
+// One call of count_at().
+struct Index::Counter {
+  // The ends of the range that may lie within a node.
+  struct Cuts {
+    bool begin;
+    bool end;
+  };
+
+  void visit(const KeyBlock& node, uint32_t height, const Summary& summary, Cuts cuts) {
+    if (summary.was_empty(at)) return;
+    if (summary.has_same_keys_as(at) && !cuts.begin && !cuts.end) {
+      counted.keys += summary.live;
+      return;
+    }
+    const KeyBlock::Found from = cuts.begin ? node.lower_bound(range.begin) : KeyBlock::Found{};
+    const uint32_t to = cuts.end ? node.lower_bound(range.end).at : node.count;
+    if (height == 0) return visit_leaf(static_cast<const Leaf&>(node), summary, from.at, to);
+    const auto& inner = static_cast<const Inner&>(node);
+    const uint32_t first = from.at + (from.equal ? 1 : 0);
+    for (uint32_t i = first; i <= to && counted.resume == nullptr; ++i) {
+      visit(*inner.children[i], height - 1, inner.summaries[i], {cuts.begin && i == first, cuts.end && i == to});
+    }
+  }
+
+  void visit_leaf(const Leaf& leaf, const Summary& summary, uint32_t from, uint32_t to) {
+    if (summary.has_same_keys_as(at)) {
+      counted.keys += leaf.count_live(to) - leaf.count_live(from);
+    } else if (left == 0 && from < to) {
+      counted.resume = &leaf.keys[from];
+    } else {
+      left -= std::min<size_t>(left, to - from);
+      for (uint32_t i = from; i < to; ++i) leaf.chains[i].prefetch();
+      for (uint32_t i = from; i < to; ++i) counted.keys += leaf.chains[i].at(at) != nullptr ? 1 : 0;
+    }
+  }
+
+  const KeyRange& range;
+  const Revision at;
+  size_t& left;
+  Counted counted{};
+};
+
+Index::Counted Index::count_at(const KeyRange& range, Revision at, size_t& left) const {
+  CHECK(!range.empty());
+  Counter counter{range, at, left};
+  counter.visit(*root_, height_, total_, {.begin = true, .end = !range.end.empty()});
+  return counter.counted;
 }
 
 // ---- Growing ------------------------------------------------------------------------------------
@@ -268,17 +352,18 @@ void Index::split_leaf(const Place& place, const Blob& key) {
   left.count = from;
   left.refresh();
   const Blob separator = right->count == 0 ? key : right->keys[0];
-  add_child(place, place.depth_, separator, right, right->count_live(right->count));
+  const Revision last = summary_of(place).last;
+  add_child(place, place.depth_, separator, right, {left.summarize(last), right->summarize(last)});
 }
 
-void Index::add_child(const Place& place, uint32_t depth, Blob separator, KeyBlock* right, uint64_t right_live) {
+void Index::add_child(const Place& place, uint32_t depth, Blob separator, KeyBlock* right, const Halves& halves) {
   if (depth == 0) {
     CHECK(height_ < kMaxHeight, "an index of {} levels", height_);
     Inner* const root = new_inner();
     root->children[0] = root_;
     root->children[1] = right;
-    root->live[0] = live_ - right_live;
-    root->live[1] = right_live;
+    root->summaries[0] = halves.left;
+    root->summaries[1] = halves.right;
     root->insert(0, std::move(separator));
     root_ = root;
     ++height_;
@@ -297,15 +382,16 @@ void Index::add_child(const Place& place, uint32_t depth, Blob separator, KeyBlo
   }
   std::move_backward(node->children.begin() + child + 1, node->children.begin() + node->count + 1,
                      node->children.begin() + node->count + 2);
-  std::move_backward(node->live.begin() + child + 1, node->live.begin() + node->count + 1,
-                     node->live.begin() + node->count + 2);
+  std::move_backward(node->summaries.begin() + child + 1, node->summaries.begin() + node->count + 1,
+                     node->summaries.begin() + node->count + 2);
   node->children[child + 1] = right;
-  node->live[child + 1] = right_live;
-  node->live[child] -= right_live;
+  node->summaries[child + 1] = halves.right;
+  node->summaries[child] = halves.left;
   node->insert(child, std::move(separator));
   if (sibling == nullptr) return;
-  Inner* const upper = node == place.steps_[depth - 1].node ? sibling : node;
-  add_child(place, depth - 1, std::move(sibling_separator), upper, upper->count_live());
+  const Inner* const lower = place.steps_[depth - 1].node;
+  Inner* const upper = node == lower ? sibling : node;
+  add_child(place, depth - 1, std::move(sibling_separator), upper, {lower->summarize(), upper->summarize()});
 }
 
 Index::Inner* Index::split_inner(Inner& node, bool appending, Blob& separator) {
@@ -313,7 +399,7 @@ Index::Inner* Index::split_inner(Inner& node, bool appending, Blob& separator) {
   const uint32_t children = node.count + 1;
   const uint32_t from = appending ? children * 3 / 4 : children / 2;
   std::copy(node.children.begin() + from, node.children.begin() + children, right->children.begin());
-  std::copy(node.live.begin() + from, node.live.begin() + children, right->live.begin());
+  std::copy(node.summaries.begin() + from, node.summaries.begin() + children, right->summaries.begin());
   right->assign({node.keys.data() + from, node.count - from});
   separator = std::move(node.keys[from - 1]);
   node.count = from - 1;
@@ -350,7 +436,8 @@ void Index::rebalance_leaf(const Place& place) {
   const size_t keep = total <= kFanout * 3 / 4 ? total : total / 2;
   std::move(chains.begin(), chains.begin() + static_cast<ptrdiff_t>(keep), left.chains.begin());
   left.assign({keys.data(), keep});
-  parent.live[i] = left.count_live(left.count);
+  const Revision last = std::max(parent.summaries[i].last, parent.summaries[i + 1].last);
+  parent.summaries[i] = left.summarize(last);
   if (keep == total) {
     left.next = right.next;
     delete &right;
@@ -360,7 +447,7 @@ void Index::rebalance_leaf(const Place& place) {
   }
   std::move(chains.begin() + static_cast<ptrdiff_t>(keep), chains.end(), right.chains.begin());
   right.assign({keys.data() + keep, total - keep});
-  parent.live[i + 1] = right.count_live(right.count);
+  parent.summaries[i + 1] = right.summarize(last);
   parent.keys[i] = right.keys[0];
   parent.refresh();
 }
@@ -369,7 +456,8 @@ void Index::rebalance_leaf(const Place& place) {
 void Index::drop_child(const Place& place, uint32_t depth, uint32_t key) {
   Inner& node = *place.steps_[depth].node;
   std::copy(node.children.begin() + key + 2, node.children.begin() + node.count + 1, node.children.begin() + key + 1);
-  std::copy(node.live.begin() + key + 2, node.live.begin() + node.count + 1, node.live.begin() + key + 1);
+  std::copy(node.summaries.begin() + key + 2, node.summaries.begin() + node.count + 1,
+            node.summaries.begin() + key + 1);
   node.KeyBlock::erase(key);
   if (depth > 0) {
     if (node.count < kFanout / 4) rebalance_inner(place, depth);
@@ -388,20 +476,20 @@ void Index::rebalance_inner(const Place& place, uint32_t depth) {
   auto& left = *static_cast<Inner*>(parent.children[i]);
   auto& right = *static_cast<Inner*>(parent.children[i + 1]);
   std::vector<Blob> keys;
-  std::vector<std::pair<KeyBlock*, uint64_t>> children;
+  std::vector<std::pair<KeyBlock*, Summary>> children;
   for (Inner* inner : {&left, &right}) {
     if (inner == &right) keys.push_back(parent.keys[i]);
     std::move(inner->keys.begin(), inner->keys.begin() + inner->count, std::back_inserter(keys));
-    for (uint32_t c = 0; c <= inner->count; ++c) children.emplace_back(inner->children[c], inner->live[c]);
+    for (uint32_t c = 0; c <= inner->count; ++c) children.emplace_back(inner->children[c], inner->summaries[c]);
   }
   const auto fill = [](Inner& inner, std::span<Blob> its_keys,
-                       std::span<const std::pair<KeyBlock*, uint64_t>> its_children) {
-    for (size_t c = 0; c < its_children.size(); ++c) std::tie(inner.children[c], inner.live[c]) = its_children[c];
+                       std::span<const std::pair<KeyBlock*, Summary>> its_children) {
+    for (size_t c = 0; c < its_children.size(); ++c) std::tie(inner.children[c], inner.summaries[c]) = its_children[c];
     inner.assign(its_keys);
   };
   if (children.size() <= kFanout * 3 / 4) {
     fill(left, keys, children);
-    parent.live[i] = left.count_live();
+    parent.summaries[i] = left.summarize();
     delete &right;
     --inners_;
     drop_child(place, depth - 1, i);
@@ -412,13 +500,28 @@ void Index::rebalance_inner(const Place& place, uint32_t depth) {
   parent.refresh();
   fill(left, {keys.data(), keep - 1}, {children.data(), keep});
   fill(right, {keys.data() + keep, keys.size() - keep}, {children.data() + keep, children.size() - keep});
-  parent.live[i] = left.count_live();
-  parent.live[i + 1] = right.count_live();
+  parent.summaries[i] = left.summarize();
+  parent.summaries[i + 1] = right.summarize();
 }
 
 // ---- Checking -----------------------------------------------------------------------------------
 
 struct Index::Seen {
+  static void check_summary(const Summary& stored, const Summary& exact) {
+    CHECK(stored.live == exact.live && stored.first <= exact.first && stored.last >= exact.last, "a wrong summary");
+  }
+  // The first step does not count as a creation, because a compaction may have removed earlier steps.
+  static Summary summary_of_steps(const VersionChain& chain) {
+    CHECK(chain.is_live() == (chain.latest() != nullptr), "a chain has a wrong flag");
+    Summary sum{.live = chain.is_live() ? 1U : 0U};
+    for (size_t i = 0; i < chain.size(); ++i) {
+      const bool exists = chain.version_of(i) != nullptr;
+      if (exists) sum.first = std::min(sum.first, chain.revision_of(i));
+      if (i > 0 && exists != (chain.version_of(i - 1) != nullptr)) sum.last = chain.revision_of(i);
+    }
+    return sum;
+  }
+
   size_t keys = 0;
   size_t leaves = 0;
   const Leaf* last_leaf = nullptr;
@@ -427,41 +530,42 @@ struct Index::Seen {
 
 void Index::check() const {
   Seen seen;
-  const uint64_t live = check_node(root_, height_, seen);
-  CHECK(live == live_ && seen.keys == size_ && seen.leaves == leaves_, "wrong counts: {} live of {}, {} keys of {}",
-        live, live_, seen.keys, size_);
+  Seen::check_summary(total_, check_node(root_, height_, seen));
+  CHECK(seen.keys == size_ && seen.leaves == leaves_, "wrong counts: {} keys of {}", seen.keys, size_);
   CHECK(seen.last_leaf->next == nullptr, "the last leaf has a successor");
 }
 
-uint64_t Index::check_node(const KeyBlock* node, uint32_t height, Seen& seen) const {
+Index::Summary Index::check_node(const KeyBlock* node, uint32_t height, Seen& seen) const {
   for (uint32_t i = 0; i < node->count; ++i) {
     CHECK(node->heads[i] == head_of(node->keys[i], node->skip), "a head differs from its key");
     CHECK(common_prefix(node->keys[0], node->keys[i]) >= node->skip, "`skip` exceeds the common prefix");
   }
+  Summary sum;
   if (height > 0) {
     const auto* const inner = static_cast<const Inner*>(node);
     CHECK(node == root_ ? inner->count >= 1 : inner->count + 1 >= kFanout / 4, "an inner node with too few keys: {}",
           inner->count);
-    uint64_t live = 0;
     for (uint32_t i = 0; i <= inner->count; ++i) {
       if (i > 0) CHECK(seen.last_key < inner->keys[i - 1].view(), "a separator is not above the keys left of it");
       const size_t before = seen.keys;
-      const uint64_t child_live = check_node(inner->children[i], height - 1, seen);
-      CHECK(child_live == inner->live[i] && seen.keys > before, "a child has a wrong live count");
-      live += child_live;
+      const Summary child = check_node(inner->children[i], height - 1, seen);
+      CHECK(seen.keys > before, "a child has no keys");
+      Seen::check_summary(inner->summaries[i], child);
+      sum.add(child);
     }
-    return live;
+    return sum;
   }
   const auto* const leaf = static_cast<const Leaf*>(node);
   CHECK(seen.last_leaf == nullptr || seen.last_leaf->next == leaf, "leaves are not linked in order");
   for (uint32_t i = 0; i < leaf->count; ++i) {
     CHECK(!seen.last_key || *seen.last_key < leaf->keys[i].view(), "keys out of order");
     seen.last_key = std::string(leaf->keys[i].view());
+    sum.add(Seen::summary_of_steps(leaf->chains[i]));
   }
   seen.last_leaf = leaf;
   seen.keys += leaf->count;
   ++seen.leaves;
-  return leaf->count_live(leaf->count);
+  return sum;
 }
 
 }  // namespace witan::store

@@ -4,6 +4,7 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -55,6 +56,36 @@ struct Pair {
       n += it->second ? 1 : 0;
     return n;
   }
+  void compact(Revision at) {
+    std::erase_if(map, [&](const auto& entry) {
+      Index::Place place = index.find(entry.first);
+      place.chain().trim(at);
+      if (!place.chain().empty()) return false;
+      index.erase(place);
+      return true;
+    });
+  }
+  // The model is a visit of all keys.
+  void compare_at(KeyRange range, Revision at) const {
+    std::vector<std::string_view> expected;
+    for (Index::Cursor c = index.lower_bound(range.begin); !c.done() && range.contains(c.key()); c.next()) {
+      if (c.chain().at(at) != nullptr) expected.push_back(c.key());
+    }
+    std::vector<std::string_view> walked;
+    for (Index::Place p = index.seek(range.begin, at); p.found() && range.contains(p.key()); index.advance(p, at)) {
+      if (index.existed(p, at)) walked.push_back(p.key());
+    }
+    ASSERT_EQ(walked, expected);
+    uint64_t keys = 0;
+    for (;;) {
+      size_t left = 100;
+      const Index::Counted counted = index.count_at(range, at, left);
+      keys += counted.keys;
+      if (counted.resume == nullptr) break;
+      range.begin = counted.resume->view();
+    }
+    ASSERT_EQ(keys, expected.size());
+  }
   void compare() const {
     index.check();
     ASSERT_EQ(index.size(), map.size());
@@ -101,10 +132,12 @@ TEST_P(IndexShapes, AgreesWithAMapWhileGrowingAndShrinking) {
         const std::string_view end_view = end;
         ASSERT_EQ(pair.index.count_live(begin, &end_view), pair.count(begin, &end));
         ASSERT_EQ(pair.index.count_live(begin, nullptr), pair.count(begin, nullptr));
-        Index::Place place = pair.index.seek(begin);
-        for (auto it = pair.map.lower_bound(begin); it != pair.map.end(); ++it, pair.index.advance(place)) {
+        Index::Place place = pair.index.seek(begin, Index::kPresent);
+        for (auto it = pair.map.lower_bound(begin); it != pair.map.end(); ++it) {
+          if (!it->second) continue;
           ASSERT_TRUE(place.found());
           ASSERT_EQ(place.key().view(), it->first);
+          pair.index.advance(place, Index::kPresent);
         }
         ASSERT_FALSE(place.found());
       }
@@ -130,6 +163,32 @@ TEST(Index, GrowsToThreeLevelsAndShrinksToEmpty) {
   pair.compare();
   EXPECT_EQ(pair.index.size(), 0u);
   EXPECT_TRUE(pair.index.lower_bound("").done());
+}
+
+// Runs of adjacent keys are created, deleted and compacted, so that whole subtrees are empty at some revisions.
+TEST(Index, WalksAndCountsOfThePastAgreeWithTheChains) {
+  constexpr uint64_t kKeys = 20'000;  // three levels
+  Rng rng(7);
+  Pair pair;
+  int64_t compacted = 0;
+  for (int round = 1; round <= 120; ++round) {
+    const uint64_t stride = rng.chance(1, 4) ? 37 : 1;
+    const bool puts = rng.chance(1, 2);
+    for (uint64_t n = rng.below(kKeys), end = n + rng.below(5000); n < end; n += stride) {
+      puts ? pair.put(key_of(4, n)) : pair.kill(key_of(4, n));
+    }
+    if (round % 20 == 0) {
+      compacted = (compacted + 3 * pair.revision) / 4;
+      pair.compact(Revision(compacted));
+      pair.compare();
+    }
+    for (int read = 0; read < 4; ++read) {
+      const Revision at(compacted + static_cast<int64_t>(rng.below(pair.revision - compacted + 1)));
+      const uint64_t first = rng.below(kKeys);
+      pair.compare_at({key_of(4, first), read == 0 ? "" : key_of(4, first + 1 + rng.below(6000))}, at);
+      if (HasFatalFailure()) return;
+    }
+  }
 }
 
 TEST(Index, AscendingInsertsFillTheLeaves) {

@@ -91,10 +91,10 @@ bool Past::was_parent(std::string_view path, Revision at) const {
   if (!is_znode(path)) return false;
   if (at == revision()) return state_.directories.of(path).children > 0;
   const std::string below = std::string(path) + '/';
-  Index::Cursor cursor = state_.index.lower_bound(below);
-  for (size_t i = 0; i < kExaminedKeys && !cursor.done() && cursor.key().view().starts_with(below); ++i) {
-    if (cursor.chain().at(at) != nullptr && is_znode(cursor.key())) return true;
-    cursor.next();
+  Index::Place place = state_.index.seek(below, at);
+  for (size_t i = 0; i < kExaminedKeys && place.found() && place.key().view().starts_with(below); ++i) {
+    if (state_.index.existed(place, at) && is_znode(place.key())) return true;
+    state_.index.advance(place, at);
   }
   return false;
 }

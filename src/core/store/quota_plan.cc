@@ -214,10 +214,10 @@ Failure PrefixQuotas::refusal(std::span<const Operation* const> operations, bool
 
   // The deletes may free enough. The cursor only moves forwards, so that a key in several ranges counts once.
   std::ranges::sort(deleted, {}, &KeyRangeView::begin);
-  Index::Cursor cursor = index.lower_bound("");
+  Index::Place cursor = index.seek("", Index::kPresent);
   for (const KeyRangeView& range : deleted) {
-    if (!cursor.done() && cursor.key().view() < range.begin) cursor = index.lower_bound(range.begin);
-    for (; !cursor.done() && range.contains(cursor.key()); cursor.next()) {
+    if (cursor.found() && cursor.key().view() < range.begin) cursor = index.seek(range.begin, Index::kPresent);
+    for (; cursor.found() && range.contains(cursor.key()); index.advance(cursor, Index::kPresent)) {
       if (!written.contains(cursor.key())) plan.resize(cursor.key(), value_size(cursor.chain().latest()), std::nullopt);
     }
   }

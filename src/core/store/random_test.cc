@@ -325,7 +325,7 @@ std::string text(const ZnodeReadsResult& r) { return fmt::format("{} nodes", r.i
 std::string full_text(const ZnodeReadsResult::Item& item) {
   return fmt::format("{} {} value {} {} acl {} {} names {} count {}", static_cast<int>(item.reason), text(item.stat),
                      item.value.is_null(), item.value.view(), item.acl.view(), item.is_admin,
-                     fmt::join(item.names, ","), item.count);
+                     fmt::join(item.names.strings(), ","), item.count);
 }
 std::string text(const RevertResult& /*result*/) { return "revert"; }
 std::string text(const AlarmResult& r) {
@@ -502,7 +502,7 @@ class RandomStream : public testing::TestWithParam<uint64_t> {
           << znode;
       std::set<std::string> children;
       const auto read = read_znode(store, ZnodeQuery::Children, znode, LeaseId(0), {&kSuperPrincipal, 1});
-      for (const std::string& name : read.names) {
+      for (const std::string& name : read.names.strings()) {
         if (znode == "/" && name == "zookeeper") continue;
         ASSERT_TRUE(children.insert(name).second);
       }
@@ -577,7 +577,7 @@ class RandomStream : public testing::TestWithParam<uint64_t> {
       if (parent_of(znode) == path) children.push_back(znode.substr(znode.rfind('/') + 1));
       descendants += path == "/" || znode.starts_with(path + "/") ? 1 : 0;
     }
-    ASSERT_THAT(read(ZnodeQuery::Children).names, testing::UnorderedElementsAreArray(children)) << path;
+    ASSERT_THAT(read(ZnodeQuery::Children).names.strings(), testing::UnorderedElementsAreArray(children)) << path;
     ASSERT_EQ(read(ZnodeQuery::Descendants).count, descendants) << path;
   }
 
@@ -596,7 +596,7 @@ class RandomStream : public testing::TestWithParam<uint64_t> {
     const auto lease = model_.leases.find(session.value);
     if (session == LeaseId(0) || (lease != model_.leases.end() && lease->second.ending)) owned.clear();
     std::erase_if(owned, [&](const std::string& key) { return !key.starts_with(prefix); });
-    ASSERT_EQ(read_znode(store, ZnodeQuery::Ephemerals, prefix, session, {}).names, owned);
+    ASSERT_EQ(read_znode(store, ZnodeQuery::Ephemerals, prefix, session, {}).names.strings(), owned);
     check_idle(store);
   }
 

@@ -9,20 +9,11 @@
 namespace witan::store {
 namespace {
 
-// The maximum number of changes to visit for a count in the past. Beyond it, walking over the keys is cheaper.
-constexpr size_t kCountChanges = 4096;
+// Counts from this number on are kept for the next page. Fewer keys are cheap to count again.
+constexpr int64_t kCountWorthKeeping = 256;
 // A sorted read with a limit up to this value keeps only the first items. The read selects them whenever it has
 // collected 2 * kFewItems items.
 constexpr int64_t kFewItems = 1024;
-
-int64_t growth(const ChangeBatch& batch, const KeyRangeView& range) {
-  int64_t sum = 0;
-  for (const Change& change : batch.changes) {
-    if (range.contains(change.key))
-      sum += static_cast<int64_t>(static_cast<bool>(change.after)) - static_cast<bool>(change.before);
-  }
-  return sum;
-}
 
 template <class T>
 int order_of(const T& a, const T& b) {
@@ -49,28 +40,8 @@ size_t memory_of_item(const Blob& key, size_t value) {
 
 }  // namespace
 
-std::optional<int64_t> count_at(const State& state, const KeyRangeView& range, Revision at, const ChangeBatch* pending,
-                                size_t max_changes) {
-  if (range.single) {
-    const VersionChain* const chain = state.index.chain_of(range.begin);
-    return chain != nullptr && chain->at(at) != nullptr ? 1 : 0;
-  }
-  int64_t count = static_cast<int64_t>(state.index.count_live(range.begin, range.end.empty() ? nullptr : &range.end));
-  if (at > state.revision) return count;
-  // Reverts the changes of later revisions: created keys did not exist at `at`, deleted keys did.
-  size_t changes = 0;
-  if (pending != nullptr) count -= growth(*pending, range);
-  for (Revision r = state.revision; r > at; r = state.history.previous(r)) {
-    const ChangeBatch& batch = *state.history.at(r).batch;
-    changes += batch.changes.size() + 1;
-    if (changes > max_changes) return std::nullopt;
-    count -= growth(batch, range);
-  }
-  return count;
-}
-
 Scan::Scan(const State& state, const Range& range, Revision at, const ChangeBatch* pending)
-    : state_(state), range_(range), at_(at), current_(state.revision) {
+    : state_(state), range_(range), at_(at), current_(state.revision), counter_(state, range.range, at, pending) {
   const bool filters = range.min_mod != Revision(0) || range.max_mod != Revision(0) ||
                        range.min_create != Revision(0) || range.max_create != Revision(0);
   const bool key_order = range.target == SortTarget::Key && range.order != SortOrder::Descend;
@@ -80,7 +51,8 @@ Scan::Scan(const State& state, const Range& range, Revision at, const ChangeBatc
   const bool first_keys_only = range.order == SortOrder::None && !filters;
   collect_ = range.limit > 0 && (key_order || first_keys_only) ? range.limit + (sorts_ ? 1 : 0) : -1;
   if (range.limit == INT64_MAX) collect_ = -1;
-  count_ = count_at(state, range.range, at, pending, kCountChanges);
+  count_ = counter_.result();
+  complete_ = range.count_only;
   if (range.count_only && count_) done_ = true;
 }
 
@@ -93,36 +65,64 @@ void Scan::make_independent(Pins& pins) {
 }
 
 bool Scan::advance(size_t& left) {
-  if (!done_ && !complete_) complete_ = walk(left);
-  if (!done_ && complete_) {
-    pin_ = Pin();
-    done_ = !sorts_ || sort(left);
-  }
+  if (done_) return true;
+  if (!complete_) complete_ = walk(left);
+  const bool is_read = complete_ && count(left);
+  if (!is_read) return false;
+  pin_ = Pin();
+  done_ = !sorts_ || sort(left);
   return done_;
 }
 
 bool Scan::walk(size_t& left) {
-  Index::Cursor cursor = state_.index.lower_bound(stopped_ ? std::string_view(resume_) : range_.range.begin);
-  for (; !cursor.done() && range_.range.contains(cursor.key()); cursor.next()) {
+  const Index& index = state_.index;
+  const std::string_view from = stopped_ ? std::string_view(resume_) : range_.range.begin;
+  // The walk ends after the last key that existed, if their number is known.
+  if (count_ == walked_) return true;
+  for (Index::Place place = index.seek(from, at_); place.found() && range_.range.contains(place.key());
+       index.advance(place, at_)) {
     if (left == 0) {
-      resume_ = cursor.key();
+      resume_ = place.key();
       stopped_ = true;
       return false;
     }
     --left;
-    if (!range_.range.single) cursor.prefetch();
-    const Version* const version = cursor.chain().at(at_);
+    if (!range_.range.single) place.prefetch();
+    const Version* const version = place.chain().at(at_);
     if (version == nullptr) continue;
-    if (!visit(cursor.key(), *version, left)) break;
-    if (range_.range.single) break;
+    if (!visit(place.key(), *version, left)) {
+      beyond_limit_ = place.key();
+      return true;
+    }
+    if (count_ == walked_) break;
+  }
+  count_ = walked_;
+  return true;
+}
+
+bool Scan::count(size_t& left) {
+  if (!count_) {
+    const bool is_counted = counter_.step(left);
+    if (!is_counted) return false;
+    count_ = counter_.result();
+    remember_count(range_.range.begin, *count_);
+  }
+  if (const Blob next_page = std::exchange(beyond_limit_, Blob()); !next_page.is_null()) {
+    const int64_t rest = *count_ - (walked_ - 1);
+    if (rest >= kCountWorthKeeping) remember_count(next_page, rest);
   }
   return true;
+}
+
+void Scan::remember_count(std::string_view begin, int64_t keys) const {
+  // A running transaction can still change the keys of its own revision.
+  if (at_ <= state_.revision) state_.known_counts.add({.begin = begin, .end = range_.range.end}, at_, keys);
 }
 
 // Returns false if the walk can end.
 bool Scan::visit(const Blob& key, const Version& version, size_t& left) {
   ++walked_;
-  if (range_.count_only || !passes(version)) return true;
+  if (!passes(version)) return true;
   if (cutoff_.version) {
     const int order = compare_by(range_.target, version, *cutoff_.version);
     if (range_.order == SortOrder::Descend ? order < 0 : order > 0) return true;
@@ -138,7 +138,7 @@ bool Scan::visit(const Blob& key, const Version& version, size_t& left) {
     return true;
   }
   more_ = true;
-  return !count_;
+  return false;
 }
 
 bool Scan::passes(const Version& version) const {

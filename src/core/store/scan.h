@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "core/store/range_count.h"
 #include "core/store/sliced_sort.h"
 #include "core/store/state.h"
 
@@ -41,6 +42,10 @@ struct Scan {
   };
 
   bool walk(size_t& left);
+  // Completes the count of a range that the walk has not visited to its end.
+  bool count(size_t& left);
+  // Keeps the number of keys from `begin` to the end of the range for later reads.
+  void remember_count(std::string_view begin, int64_t keys) const;
   bool visit(const Blob& key, const Version& version, size_t& left);
   bool passes(const Version& version) const;
   bool sort(size_t& left);
@@ -54,26 +59,23 @@ struct Scan {
   Revision current_;
   std::string begin_, end_;  // the strings of range_ after make_independent()
   Pin pin_;
+  RangeCount counter_;
 
   bool sorts_ = false;            // the requested order is not the key order
   int64_t collect_ = 0;           // the maximum number of items to collect; negative: no maximum
-  std::optional<int64_t> count_;  // set if the count is known without a walk
+  std::optional<int64_t> count_;  // set when the count is known
   int64_t walked_ = 0;            // live keys visited
   int64_t found_ = 0;             // items collected, including those taken
   size_t found_bytes_ = 0;        // the memory of the items that found_ counts
   KeyVersion cutoff_;  // the last item that keep_first() has kept; an item behind the cutoff cannot be in the result
   bool more_ = false;
-  bool complete_ = false;  // the whole range was visited
+  bool complete_ = false;  // the walk has ended
   bool done_ = false;
   std::string resume_;  // the next step starts at this key if stopped_
   bool stopped_ = false;
+  Blob beyond_limit_;  // the key at which the limit has ended the walk; null otherwise
   std::vector<KeyVersion> items_;
   std::optional<SlicedSort<KeyVersion, Before>> sorting_;
 };
-
-// Counts the keys of `range` that existed at `at`. Uses only the index for the current revision, and otherwise up to
-// `max_changes` changes of the history. Returns nullopt if more changes would be needed. `pending` as in Scan.
-std::optional<int64_t> count_at(const State& state, const KeyRangeView& range, Revision at, const ChangeBatch* pending,
-                                size_t max_changes);
 
 }  // namespace witan::store

@@ -18,7 +18,7 @@ class SlicedSort {
   bool step(size_t& left) {
     for (; begin_ < items_.size(); begin_ += kRun) {
       if (left == 0) return false;
-      left -= std::min(left, kRunCost);
+      left -= std::min(left, kItemCost * std::min(kRun, items_.size() - begin_));
       std::sort(at(begin_), at(begin_ + kRun), less_);
     }
     for (; width_ < items_.size(); width_ *= 2) {
@@ -34,7 +34,7 @@ class SlicedSort {
 
  private:
   static constexpr size_t kRun = 256;
-  static constexpr size_t kRunCost = 4 * kRun;
+  static constexpr size_t kItemCost = 4;  // in the sort of a run
 
   auto at(size_t i) { return items_.begin() + static_cast<std::ptrdiff_t>(std::min(i, items_.size())); }
 

@@ -17,6 +17,7 @@
 #include "core/store/pins.h"
 #include "core/store/prefix_quotas.h"
 #include "core/store/quota.h"
+#include "core/store/range_count.h"
 #include "core/store/store.h"
 #include "core/store/znode_history.h"
 #include "core/store/znode_table.h"
@@ -64,6 +65,7 @@ struct State {
   Revision trimmed{-1};  // physical compaction is complete up to this revision
   Trimming trimming;
   Pins pins;
+  mutable KnownCounts known_counts;  // reads add to it
 
   uint32_t level() const { return marked_level != 0 ? marked_level : first_level; }
   Znodes znodes() const { return Znodes(index, directories, hidden, znode_rows); }

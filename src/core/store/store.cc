@@ -46,6 +46,7 @@ Usage Store::usage() const {
   usage.compacted_bytes = s.history.bytes_after(s.trimmed) - usage.history_bytes;
   usage.memory_bytes = usage.data_bytes + s.history.bytes() + s.directories.memory_bytes() + s.leases.memory_bytes() +
                        s.former_acls.memory_bytes();
+  usage.child_cache_bytes = state_->directories.child_cache().memory_bytes();
   return usage;
 }
 
@@ -79,7 +80,7 @@ Digest Store::digest() const {
 VersionRef Store::get(std::string_view key) const { return VersionChain::share(state_->index.latest(key)); }
 
 size_t Store::count(const KeyRangeView& range) const {
-  return static_cast<size_t>(count_at(*state_, range, state_->revision, nullptr, 0).value_or(0));
+  return static_cast<size_t>(RangeCount(*state_, range, Index::kPresent, nullptr).result().value_or(0));
 }
 
 OrFailure<RangeResult> Store::range(const Range& range) const {

@@ -93,8 +93,9 @@ struct Usage {
   size_t session_keys = 0;    // keys owned by sessions
   int64_t data_bytes = 0;     // live keys and their versions, hidden znodes, access lists; equal on all members
   int64_t history_bytes = 0;  // versions since the compacted revision that only history contains; equal on all members
-  int64_t compacted_bytes = 0;  // versions that are compacted, but not freed yet
-  int64_t memory_bytes = 0;     // all of the above, tables, and versions not yet physically compacted; an estimate
+  int64_t compacted_bytes = 0;   // versions that are compacted, but not freed yet
+  int64_t memory_bytes = 0;      // all of the above, tables, and versions not yet physically compacted; an estimate
+  size_t child_cache_bytes = 0;  // local to this member, and not part of memory_bytes
 };
 
 class Store {
@@ -156,7 +157,7 @@ class Store {
   VersionRef get(std::string_view key) const;
   // The number of keys that exist in the range now.
   size_t count(const KeyRangeView& range) const;
-  // Reads a range in one step; only for ranges that are known to be small. Counting never visits keys (core S5).
+  // Reads a range in one step; only for ranges that are known to be small.
   // Failures: RevisionCompacted, RevisionInFuture.
   OrFailure<RangeResult> range(const Range& range) const;
   // Starts to read a range in slices. Copies the strings of `range`. Failures: as in range().

@@ -76,8 +76,8 @@ void TxnRun::evaluate(const Txn& txn) {
 
 std::optional<bool> CompareWalk::step(size_t& left) {
   const KeyRangeView& range = compare_.range;
-  for (Index::Cursor c = state_.index.lower_bound(resume_ ? std::string_view(*resume_) : range.begin);
-       !c.done() && range.contains(c.key()); c.next()) {
+  for (Index::Place c = state_.index.seek(resume_ ? std::string_view(*resume_) : range.begin, at_);
+       c.found() && range.contains(c.key()); state_.index.advance(c, at_)) {
     if (left == 0) {
       resume_ = c.key().view();
       return std::nullopt;
@@ -87,6 +87,7 @@ std::optional<bool> CompareWalk::step(size_t& left) {
     if (version == nullptr) continue;
     if (!holds_for(compare_, *version)) return false;
     any_ = true;
+    if (range.single) break;
   }
   // For a missing key the numbers are 0, and every comparison of values is false, even NotEqual.
   return any_ || (compare_.target != CompareTarget::Value && holds_for(compare_, Version{}));

@@ -35,7 +35,7 @@ void VersionChain::push(Revision revision, VersionRef version) {
       const Revision first = single()->mod_revision;
       steps->push_back({first, VersionRef(single())});
     }
-    bits_ = reinterpret_cast<uintptr_t>(steps) | 1;
+    bits_ = reinterpret_cast<uintptr_t>(steps) | kMany;
   }
   Many& steps = *many();
   if (!steps.empty() && steps.back().at == revision) {
@@ -43,6 +43,11 @@ void VersionChain::push(Revision revision, VersionRef version) {
   } else {
     steps.push_back({revision, std::move(version)});
   }
+  update_deleted();
+}
+
+void VersionChain::update_deleted() {
+  if (is_many()) bits_ = many()->back().version ? bits_ & ~kDeleted : bits_ | kDeleted;
 }
 
 void VersionChain::pop(Revision revision) {
@@ -50,6 +55,7 @@ void VersionChain::pop(Revision revision) {
   if (!is_many()) return clear();
   many()->pop_back();
   shrink();
+  update_deleted();
 }
 
 size_t VersionChain::trim(Revision revision) {

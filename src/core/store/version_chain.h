@@ -33,7 +33,7 @@ class VersionChain {
   // The newest step. latest() is null if the chain is empty or the key is deleted; latest_revision() is 0 if the chain
   // is empty.
   const Version* latest() const { return is_many() ? many()->back().version.get() : single(); }
-  bool is_live() const { return latest() != nullptr; }
+  bool is_live() const { return bits_ != 0 && (bits_ & kDeleted) == 0; }  // loads no version
   Revision latest_revision() const;
   VersionRef latest_ref() const { return share(latest()); }
   // The version at `revision`: that of the newest step not after it.
@@ -63,14 +63,19 @@ class VersionChain {
  private:
   using Many = std::vector<Step>;
 
-  bool is_many() const { return (bits_ & 1) != 0; }
-  Many* many() const { return reinterpret_cast<Many*>(bits_ & ~uintptr_t{1}); }
+  static constexpr uintptr_t kMany = 1;
+  static constexpr uintptr_t kDeleted = 2;  // the newest step of a Many is a deletion
+
+  bool is_many() const { return (bits_ & kMany) != 0; }
+  Many* many() const { return reinterpret_cast<Many*>(bits_ & ~(kMany | kDeleted)); }
   const Version* single() const { return reinterpret_cast<const Version*>(bits_); }
   void clear();
+  // Sets kDeleted from the newest step.
+  void update_deleted();
   // Returns to the inline form if one live step is left, or to the empty chain if none is left.
   void shrink();
 
-  uintptr_t bits_ = 0;  // 0: empty; low bit clear: one owned reference to a Version; low bit set: an owned Many
+  uintptr_t bits_ = 0;  // 0: empty; with kMany: an owned Many; otherwise one owned reference to a Version
 };
 
 }  // namespace witan::store

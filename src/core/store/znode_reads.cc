@@ -102,7 +102,7 @@ struct ZnodeReader::Progress {
   PastTables tables;
   ZnodeReadsResult out;
   Function<bool(size_t&)> more;  // continues the last item; returns true when the item is complete
-  size_t names = 0;              // number of names of the last item that name_bytes includes
+  size_t item_bytes = 0;         // the part of name_bytes that belongs to the last item
   size_t name_bytes = 0;
 };
 
@@ -110,9 +110,10 @@ bool ZnodeReader::Progress::advance(size_t& left) {
   for (left = std::max<size_t>(left, 1);;) {
     const bool complete = !more || more(left);
     if (!out.items.empty()) {
-      const size_t before = name_bytes;
-      for (; names < item().names.size(); ++names) name_bytes += sizeof(std::string) + item().names[names].size();
-      out.bytes += name_bytes - before;
+      const size_t added = item().names.bytes() - item_bytes;
+      item_bytes += added;
+      name_bytes += added;
+      out.bytes += added;
     }
     if (complete) {
       more = nullptr;
@@ -123,7 +124,7 @@ bool ZnodeReader::Progress::advance(size_t& left) {
       return false;
     }
     left -= std::min(left, kZnodeCost);
-    names = 0;
+    item_bytes = 0;
     begin(reads.reads[out.items.size()]);
     out.bytes += item().value.size();
   }
@@ -174,7 +175,7 @@ void ZnodeReader::Progress::list_owned(std::string_view prefix) {
   more = [this, prefix, walk = LeaseTable::KeyWalk(state.leases, session)](size_t& left) mutable {
     const std::vector<Blob> keys = walk.next(left);
     for (const Blob& key : keys) {
-      if (key.view().starts_with(prefix)) item().names.emplace_back(key);
+      if (key.view().starts_with(prefix)) item().names.push_back(key);
     }
     const bool complete = keys.size() < left;
     left -= keys.size();
@@ -188,21 +189,22 @@ void ZnodeReader::Progress::list_children(std::string_view path) {
     const int64_t children = row == nullptr ? 0 : row->children;
     const bool is_root = path == "/";
     if (children == 0 && !is_root) return;
-    constexpr size_t kFirstNames = 1024;  // a longer list may have to wait for its memory
-    item().names.reserve(std::min(static_cast<size_t>(children) + 1, kFirstNames));
-    more = [this, is_root, walk = ChildWalk(state.index, path, tables.at(), children)](size_t& left) mutable {
+    more = [this, is_root, walk = ChildWalk(state, path, tables.at(), children)](size_t& left) mutable {
       if (!walk.step(left, item().names)) return false;
-      if (is_root) item().names.emplace_back(kHiddenRoot.substr(1));
+      if (is_root) item().names.push_back(kHiddenRoot.substr(1));
       return true;
     };
     return;
   }
-  if (path == kHiddenRoot) item().names = {"config", "quota"};
+  if (path == kHiddenRoot) {
+    item().names.push_back("config");
+    item().names.push_back("quota");
+  }
   const std::string prefix = prefix_below(path);
   more = [this, prefix, from = prefix](size_t& left) mutable {
     return visit_below(tables.hidden(), prefix, from, left, [&](std::string_view key, const HiddenRow&) {
       const std::string_view name = key.substr(prefix.size());
-      if (name.find('/') == std::string_view::npos && !HiddenTable::is_base(key)) item().names.emplace_back(name);
+      if (name.find('/') == std::string_view::npos && !HiddenTable::is_base(key)) item().names.push_back(name);
     });
   };
 }
@@ -234,13 +236,13 @@ ZnodeReader::~ZnodeReader() = default;
 
 bool ZnodeReader::advance(size_t& left) { return progress_->advance(left); }
 
-// The encoding and the spare capacity of the list take as much again as the names.
+// The encoding takes as much again as the names.
 ReadSize ZnodeReader::size() const {
   const size_t collected = progress_->name_bytes;
-  if (!progress_->more || progress_->names == 0) return {collected, 2 * collected};
+  if (!progress_->more || progress_->item_bytes == 0) return {collected, 2 * collected};
   const ZnodeReadsResult::Item& item = progress_->item();
   const size_t missing = std::max(static_cast<size_t>(item.stat.children), item.names.size()) - item.names.size();
-  return {collected, 2 * (collected + missing * (sizeof(std::string) + item.names.back().size()))};
+  return {collected, 2 * (collected + missing * item.names.bytes() / item.names.size())};
 }
 
 ZnodeReadsResult ZnodeReader::finish() { return std::move(progress_->out); }

@@ -484,7 +484,7 @@ TEST(ZnodeRead, AFailedReadDoesNotAffectOthers) {
   ASSERT_EQ(result.items.size(), 3u);
   EXPECT_EQ(result.items[0].value.view(), "data");
   EXPECT_EQ(result.items[1].reason, Reason::ZnodeNotFound);
-  EXPECT_THAT(result.items[2].names, UnorderedElementsAre("a", "zookeeper"));
+  EXPECT_THAT(result.items[2].names.strings(), UnorderedElementsAre("a", "zookeeper"));
 }
 
 // ---- The hidden table (core T5) -----------------------------------------------------------------
@@ -553,7 +553,7 @@ TEST(HiddenNode, IsDeletedWithItsSession) {
   EXPECT_EQ(t.create_ephemeral("/a"), Reason::None);
   EXPECT_EQ(t.set("/zookeeper/quota/e", "x"), Reason::None);
   EXPECT_EQ(t.del("/zookeeper/quota/f"), Reason::None);
-  EXPECT_THAT(t.read(ZnodeQuery::Ephemerals, "").names, ElementsAre("/a", "/zookeeper/quota/e"));
+  EXPECT_THAT(t.read(ZnodeQuery::Ephemerals, "").names.strings(), ElementsAre("/a", "/zookeeper/quota/e"));
   // A key of the same name with an etcd lease is independent of the hidden znode.
   t.grant(7);
   t.put("/zookeeper/quota/e", "key", 7);
@@ -721,14 +721,14 @@ TEST(Ephemeral, AllGoInOneRevisionWithTheirSession) {  // core L4
   t.create("/p");
   for (const char* path : {"/p/b", "/p/a", "/z"}) EXPECT_EQ(t.create_ephemeral(path), Reason::None);
   EXPECT_EQ(t.stat("/z").owner, t.session);
-  EXPECT_THAT(t.read(ZnodeQuery::Ephemerals, "").names, ElementsAre("/p/a", "/p/b", "/z"));
-  EXPECT_THAT(t.read(ZnodeQuery::Ephemerals, "/p").names, ElementsAre("/p/a", "/p/b"));
+  EXPECT_THAT(t.read(ZnodeQuery::Ephemerals, "").names.strings(), ElementsAre("/p/a", "/p/b", "/z"));
+  EXPECT_THAT(t.read(ZnodeQuery::Ephemerals, "/p").names.strings(), ElementsAre("/p/a", "/p/b"));
   const int64_t before = t.now();
   t.run(LeaseRevoke{.id = t.session, .kind = LeaseKind::ZooKeeper});
   EXPECT_EQ(t.events, "-/p/a -/p/b -/z");
   EXPECT_EQ(t.now(), before + 1);
   EXPECT_EQ(t.create_ephemeral("/late"), Reason::SessionExpired) << "creates after the end are refused";
-  EXPECT_THAT(t.read(ZnodeQuery::Ephemerals, "").names, ElementsAre());
+  EXPECT_THAT(t.read(ZnodeQuery::Ephemerals, "").names.strings(), ElementsAre());
   EXPECT_EQ(t.stat("/p").children_changed.value, before + 1);
 }
 

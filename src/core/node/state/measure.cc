@@ -39,6 +39,8 @@ constexpr Metric kTotalSize{"etcd_mvcc_db_total_size_in_bytes", Gauge,
 constexpr Metric kSizeInUse{"etcd_mvcc_db_total_size_in_use_in_bytes", Gauge,
                             "Memory of the data and its history in bytes. The quota limits it."};
 constexpr Metric kHistorySize{"witan_history_bytes", Gauge, "Memory of the keys' history in bytes."};
+constexpr Metric kChildCacheSize{"witan_child_cache_bytes", Gauge,
+                                 "Memory of the cached lists of children of large znodes in bytes; at most 16 MiB."};
 constexpr Metric kPuts{"etcd_mvcc_put_total", Counter, "Keys written by all clients of the cluster."};
 constexpr Metric kDeletes{"etcd_mvcc_delete_total", Counter, "Keys deleted by all clients of the cluster."};
 constexpr Metric kTxns{"etcd_mvcc_txn_total", Counter, "Applied transactions of all clients of the cluster."};
@@ -125,6 +127,7 @@ void StateMachine::measure(env::MetricPage& page) const {
   add(kTotalSize, status.bytes_allocated);
   add(kSizeInUse, status.bytes_in_use);
   add(kHistorySize, usage.history_bytes);
+  add(kChildCacheSize, usage.child_cache_bytes);
   add(kPuts, counters_.puts);
   add(kDeletes, counters_.deletes);
   add(kTxns, counters_.txns);

@@ -49,7 +49,7 @@ struct Tester {
     ZnodeReader reader = store.start_znodes(std::move(reads), LeaseId(0), {});
     while (!reader.step(budget)) {
     }
-    return reader.finish().items.at(0).names;
+    return reader.finish().items.at(0).names.strings();
   }
 
   // Lists a range at a revision as "key=value".

@@ -102,7 +102,9 @@ struct Tree : Tester {
     return item.stat;
   }
   bool exists(std::string_view path) const { return read(ZnodeQuery::Exists, path).reason == Reason::None; }
-  std::vector<std::string> children(std::string_view path) const { return read(ZnodeQuery::Children, path).names; }
+  std::vector<std::string> children(std::string_view path) const {
+    return read(ZnodeQuery::Children, path).names.strings();
+  }
   int64_t now() const { return store.revision().value; }
 };
 

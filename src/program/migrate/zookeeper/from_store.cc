@@ -76,7 +76,7 @@ class StoreWalk {
       add_znode(path, data);
       if (data.stat.children == 0) continue;
       const std::string prefix = path == "/" ? path : path + '/';
-      const std::vector<std::string> names = read(store::ZnodeQuery::Children, path).names;
+      const std::vector<std::string> names = read(store::ZnodeQuery::Children, path).names.strings();
       CHECK(std::ssize(names) == data.stat.children);
       for (const std::string& name : names) waiting.push_back(prefix + name);
     }
