@@ -1,6 +1,7 @@
 #include "services/discovery/view.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "foundation/base/planted.h"
 
@@ -108,16 +109,13 @@ void View::advance(store::Revision revision) {
 
 void View::adopt_changes(const View& past) {
   if (past.revision_ < horizon_ || past.horizon_ >= horizon_) return;
-  const auto note = [this](const std::string& topic, store::Revision revision) {
-    store::Revision& last = last_change_[topic];
-    last = std::max(last, revision);
-  };
-  for (const auto& [topic, revision] : past.last_change_) note(topic, revision);
+  for (const auto& [topic, revision] : past.last_change_) note_change(topic, revision);
   // The history has no changes of the membership. Only a server of `consul agent` has a key that changes with it.
   if (!options_.own_node || past.last_change_.contains(topic_of(registry::Subject::Nodes))) {
-    for (const auto subject : {registry::Subject::Nodes, registry::Subject::Checks}) note(topic_of(subject), horizon_);
+    for (const auto subject : {registry::Subject::Nodes, registry::Subject::Checks})
+      note_change(topic_of(subject), horizon_);
     for (const auto subject : {registry::Subject::Service, registry::Subject::Health})
-      note(topic_of(subject, registry::kMemberService), horizon_);
+      note_change(topic_of(subject, registry::kMemberService), horizon_);
   }
   horizon_ = past.horizon_;
   if (last_change_.size() > options_.max_topics) forget_old_topics();
@@ -125,17 +123,22 @@ void View::adopt_changes(const View& past) {
 
 void View::touch(std::string topic) {
   if (!ready()) return;
-  last_change_[topic] = revision_ + 1;
+  note_change(topic, revision_ + 1);
   changed_.insert(std::move(topic));
+}
+
+void View::note_change(const std::string& topic, store::Revision revision) {
+  auto& [name, last] = *last_change_.try_emplace(topic).first;
+  if (last > revision) return;
+  by_revision_.erase({last, name});
+  last = revision;
+  by_revision_.emplace_hint(by_revision_.end(), last, name);
 }
 
 // Forgets the older half.
 void View::forget_old_topics() {
-  std::vector<store::Revision> revisions;
-  for (const auto& [topic, revision] : last_change_) revisions.push_back(revision);
-  const auto middle = revisions.begin() + std::ssize(revisions) / 2;
-  std::nth_element(revisions.begin(), middle, revisions.end());
-  horizon_ = *middle;
+  horizon_ = std::next(by_revision_.begin(), std::ssize(by_revision_) / 2)->first;
+  by_revision_.erase(by_revision_.begin(), by_revision_.lower_bound({horizon_ + 1, ""}));
   std::erase_if(last_change_, [this](const auto& change) { return change.second <= horizon_; });
 }
 
@@ -143,8 +146,13 @@ bool View::changed_after(const store::KeyRange& topics, store::Revision revision
   // A change of the membership has no revision (core T4), so it counts only when the next revision exists.
   if (revision >= revision_) return false;
   if (revision < horizon_) return true;
+  // A prefix can have many deleted keys, and an old revision many later changes. Either list gives the answer, so the
+  // two are read in turns until the shorter one ends.
+  auto newest = by_revision_.rbegin();
   for (auto it = last_change_.lower_bound(topics.begin); it != last_change_.end() && topics.contains(it->first); ++it) {
-    if (it->second > revision) return true;
+    if (newest->first <= revision) return false;
+    if (it->second > revision || topics.contains(newest->second)) return true;
+    ++newest;
   }
   return false;
 }

@@ -99,6 +99,8 @@ class View {
  private:
   void index(std::string_view key, const store::Version& version, bool present);
   void touch(std::string topic);
+  // Raises the revision of the last change of `topic`.
+  void note_change(const std::string& topic, store::Revision revision);
   void forget_old_topics();
 
   const Options& options_;
@@ -115,6 +117,7 @@ class View {
   store::Revision revision_;
   store::Revision horizon_;  // `last_change_` has all changes after this revision
   registry::Catalog::Map<store::Revision> last_change_;
+  std::set<std::pair<store::Revision, std::string_view>> by_revision_;  // the entries of `last_change_`
   std::set<std::string> changed_;
 };
 

@@ -1,6 +1,9 @@
 // Tests of View and LiveView.
 #include "services/discovery/view.h"
 
+#include <map>
+#include <string>
+
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -41,6 +44,21 @@ TEST(View, HoldsOnlyTheRegistryAndTheEntries) {
   for (const auto& [key, version] : t.view().keys_in(prefix_range("/"))) keys.emplace_back(key.view());
   EXPECT_THAT(keys, ElementsAre("/consul/a", "/witan/x"));
   EXPECT_EQ(t.view().revision(), t.client.store().revision());
+}
+
+TEST(View, ChangesOfAPrefixAgreeWithTheListOfAllChanges) {
+  TestRegistry t({.max_topics = 30});
+  std::map<std::string, store::Revision> last_of_prefix;
+  for (int i = 0; i < 150; ++i) {
+    const std::string written = fmt::format("/consul/{}/", i * i / 40 % 5);
+    t.put(written + std::to_string(i % 13), "v");
+    last_of_prefix[written] = t.view().revision();
+    for (store::Revision seen = t.view().horizon(); seen <= t.view().revision(); seen = seen + 1) {
+      for (const auto& [prefix, last] : last_of_prefix) {
+        ASSERT_EQ(t.view().changed_after(prefix_range(topic_of(prefix)), seen), last > seen) << prefix;
+      }
+    }
+  }
 }
 
 TEST(View, TopicChangesOnlyWithItsKeyOrItsAttributes) {
