@@ -258,7 +258,8 @@ std::vector<Progress> Raft::progress() const {
                    .next = peer.next,
                    .recently_active = core_->now_ - peer.last_contact < core_->options_.election,
                    .snapshotting = peer.flow == Flow::Snapshot,
-                   .round = peer.round});
+                   .round = peer.round,
+                   .distance = peer.distance.rank()});
   }
   return all;
 }

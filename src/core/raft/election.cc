@@ -1,6 +1,7 @@
 // Leader election: thesis 3.4 (elections), 3.10 (leadership transfer), 4.2.3 (disruptive members), 6.2 (check-quorum),
 // 9.6 (pre-vote).
 #include <algorithm>
+#include <tuple>
 
 #include "core/raft/core.h"
 #include "foundation/base/check.h"
@@ -270,14 +271,18 @@ void Raft::Core::continue_transfer() {
   send(target->id, TimeoutNow{.term = term_});
 }
 
-// Returns the peer with the longest matching log among the remaining voters that have answered lately.
+// Returns the peer with the longest matching log among the remaining voters that have answered lately. Among
+// equal logs, a peer with an unbroken connection comes first, and then the nearest peer (core M14a).
 Peer* Raft::Core::best_successor() {
+  const auto merit = [](const Peer& peer) {
+    return std::tuple(peer.match, peer.flow == Flow::Replicate, -peer.distance.rank());
+  };
   Peer* best = nullptr;
   for (Peer& peer : leader()->peers) {
     const Member* member = configuration().find(peer.id);
     if (member == nullptr || member->incoming != Suffrage::Voter) continue;
     if (now_ - peer.last_contact >= options_.election) continue;
-    if (best == nullptr || peer.match > best->match) best = &peer;
+    if (best == nullptr || merit(peer) > merit(*best)) best = &peer;
   }
   return best;
 }

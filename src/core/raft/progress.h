@@ -7,6 +7,7 @@
 #include <deque>
 #include <optional>
 
+#include "core/raft/distance.h"
 #include "core/raft/types.h"
 #include "foundation/base/time.h"
 
@@ -67,6 +68,7 @@ struct Peer {
   bool prompt = false;   // belongs to the quorum that confirmed the last read; reset by each round to all voters
   Instant last_contact;  // when the peer's last message in this term arrived
   Instant last_sent;     // when entries or a snapshot were last sent to the peer
+  Distance distance = {};
   // Set if the newest configuration has removed this peer. Until then the leader still sends the log to the peer, so
   // that the peer learns of its removal.
   std::optional<Instant> served_until;

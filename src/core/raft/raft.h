@@ -97,8 +97,8 @@ struct ProposeMembership {
 struct ReadIndex {
   uint64_t id = 0;
 };
-// Transfers leadership to `to`; kNoMember: to the most advanced voter. Abandoned after an election timeout; status()
-// tells whether the transfer succeeded.
+// Transfers leadership to `to`; kNoMember: to the nearest of the most advanced voters. Abandoned after an election
+// timeout; status() tells whether the transfer succeeded.
 struct TransferLeadership {
   MemberId to;
 };
@@ -219,7 +219,8 @@ struct Progress {
   Index next;
   bool recently_active = false;
   bool snapshotting = false;
-  uint64_t round = 0;  // the newest heartbeat round that it has answered
+  uint64_t round = 0;      // the newest heartbeat round that it has answered
+  Duration distance = {};  // the round trip; zero for a near peer, and the maximum before the first measurement
 };
 
 // One member. Used by one thread at a time. Equal events at equal instants give equal outputs.

@@ -120,7 +120,20 @@ void Raft::Core::send_entries(Peer& peer, std::vector<Entry> entries) {
 }
 
 // Core M3: announces a new commit index at once, unless an append has just done so.
+//
+// A heartbeat can commit only what the peer has acknowledged, which costs the clients of a far peer a second round
+// trip. An empty append follows the entries on their connection, so it need not wait. A near peer gets the heartbeat,
+// because an append causes a reply.
 void Raft::Core::send_commit(Peer& peer) {
+  // A removed peer is forgotten after the announcement, so that peer must have acknowledged its removal.
+  if (peer.distance.is_far() && peer.flow == Flow::Replicate && !peer.served_until) {
+    const Index last_sent = peer.next - 1;
+    const Index commit = std::min(log_.commit(), last_sent);
+    if (commit > std::max(peer.match, peer.sent_commit) && log_.term_at(last_sent)) {
+      peer.sent_commit = commit;
+      return send_entries(peer, {});
+    }
+  }
   if (std::min(log_.commit(), peer.match) > peer.sent_commit) send_heartbeat(peer, 0);
 }
 
@@ -151,6 +164,7 @@ void Raft::Core::heartbeat_on_timer() {
   if (now_ < lead->heartbeat_at) return;
   lead->heartbeat_at = now_ + options_.heartbeat;
   heartbeat(Audience::Everyone);
+  for (Peer& peer : lead->peers) peer.distance.on_heartbeat(lead->round, now_);
 }
 
 void Raft::Core::on_message(MemberId from, const HeartbeatReply& reply) {
@@ -162,6 +176,7 @@ void Raft::Core::on_message(MemberId from, const HeartbeatReply& reply) {
     return;
   }
   peer->round = std::max(peer->round, reply.round);
+  peer->distance.on_reply(reply.round, now_);
   if (now_ - peer->last_sent >= options_.heartbeat) retry_lost_appends(*peer);
 }
 

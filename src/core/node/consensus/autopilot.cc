@@ -21,6 +21,12 @@ constexpr int kSteadyForLead = 10;
 constexpr int kMostDoublings = 6;
 constexpr Duration kBackoffResetAfter = seconds(3600);
 
+Duration distance_to(MemberId follower, const raft::Raft& leader) {
+  const std::vector<raft::Progress> followers = leader.progress();
+  const auto found = std::ranges::find(followers, follower, &raft::Progress::id);
+  return found == followers.end() ? Duration::max() : found->distance;
+}
+
 }  // namespace
 
 void Autopilot::run() {
@@ -110,6 +116,9 @@ void Autopilot::prefer_leader(const std::vector<MemberState>& members) {
   const bool is_slow = parts_.leaves_when_slow && pace.is_slow_alone();
   const auto priority_of = [](const MemberState& member) { return member.record.wishes.leader_priority; };
   const uint32_t own_priority = priority_of(*std::ranges::find(members, parts_.driver.self(), &MemberState::id));
+  const auto merit = [&](const MemberState& member) {
+    return std::pair(priority_of(member), -distance_to(member.id, parts_.driver.raft()));
+  };
   const MemberState* best = nullptr;
   for (const MemberState& member : members) {
     // A preferred member that is slow would give the leadership back.
@@ -117,7 +126,7 @@ void Autopilot::prefer_leader(const std::vector<MemberState>& members) {
         priority_of(member) > own_priority && !(parts_.leaves_when_slow && pace.is_much_slower(member.id));
     const bool is_better = is_slow ? pace.is_quick(member.id) : is_preferred;
     if (!is_better || !member.votes || member.health.steady < wait) continue;
-    if (best == nullptr || priority_of(member) > priority_of(*best)) best = &member;
+    if (best == nullptr || merit(member) > merit(*best)) best = &member;
   }
   if (best == nullptr) return;
   if (is_slow) {

@@ -53,7 +53,7 @@ class Autopilot {
   std::optional<Promotion> choose_promotion(const std::vector<MemberState>& members) const;
   void promote(Promotion promotion);
   // Transfers the leadership to the steady voter with the highest priority, if that is above this member's or
-  // if this member alone is slow.
+  // if this member alone is slow. Among equal priorities, the nearest voter is chosen (core M14a).
   void prefer_leader(const std::vector<MemberState>& members);
 
   Parts parts_;

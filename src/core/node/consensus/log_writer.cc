@@ -31,6 +31,7 @@ void LogWriter::start() {
     std::vector<raft::Persist> persists;
     Result<> result;
     uint64_t bytes = 0;
+    bool uses_disk = false;
   };
   auto work = std::make_shared<Work>();
   work->persists = std::exchange(queued_, {});
@@ -45,12 +46,14 @@ void LogWriter::start() {
                                        .cut_from = persist.cut_from,
                                        .entries = persist.entries,
                                        .restart_after = restart_after});
+          if (!batches.back().empty()) work->uses_disk = true;
         }
         work->result = log->append(batches);
         work->bytes = log->bytes();
       },
       [this, work, begun = *busy_since_] {
-        count_write(begun);
+        // Persists that only hold replies are frequent at a far member (core M3), and would hide a slow disk.
+        if (work->uses_disk) count_write(begun);
         busy_since_.reset();
         if (!work->result) return fail_with(std::move(work->result.error()));
         bytes_ = work->bytes;
