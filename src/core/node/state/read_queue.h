@@ -1,6 +1,9 @@
 // ReadQueue: linearizable reads. Reads share one request for a read index (a round), and then wait until the state has
 // applied this index (Raft thesis 6.4). A read that arrives during a round waits for the next one, because only a round
 // that began after the read can confirm it.
+//
+// The next round usually starts when the present round has ended. Far from the leader, a read would then take up to two
+// round trips, so long rounds overlap (core R2).
 #pragma once
 
 #include <cstdint>
@@ -45,10 +48,20 @@ class ReadQueue {
   struct PendingRead {
     Ready ready;
     Instant deadline;
+    uint64_t round = 0;  // in in_round_: the first round that can confirm the read
   };
-  // Does nothing if a round is in progress or if no read waits.
+  struct Round {
+    uint64_t number = 0;
+    Instant began;
+  };
+
+  // Whether the rounds in progress leave room for another round.
+  bool has_room() const;
+  // Starts a round for the waiting reads, now or after the pause between overlapping rounds. Does nothing without room.
   void start_round();
-  void on_round(Result<raft::Index> index);
+  void on_round(Round round, const Result<raft::Index>& index);
+  // Abandons all rounds in progress, and repeats their reads after `retry`.
+  void retry_later();
   static void refuse(std::vector<PendingRead>& reads, Refusal refusal, const char* message);
 
   env::Loop& loop_;
@@ -57,9 +70,12 @@ class ReadQueue {
   const Remote<ConsensusPort>* consensus_ = nullptr;
   raft::Index applied_;
   std::vector<PendingRead> waiting_;                                // for the next round
-  std::vector<PendingRead> in_round_;                               // in the round in progress
+  std::vector<PendingRead> in_round_;                               // in the rounds in progress, sorted by round
   std::multimap<raft::Index, std::vector<PendingRead>> confirmed_;  // wait until their index is applied
-  bool round_ = false;
+  Round newest_;
+  uint64_t ended_ = 0;     // the rounds in (ended_, newest_.number] are in progress
+  Duration round_time_{};  // of the last round that succeeded
+  env::TimerId overlap_timer_ = 0;
   env::OncePerTurn start_later_{loop_, [this] { start_round(); }};  // all reads of a turn share the round
   env::TimerId retry_timer_ = 0;
 };
