@@ -4,6 +4,7 @@ import json
 import random
 import shutil
 import signal
+import time
 
 import pytest
 
@@ -130,6 +131,24 @@ def test_lag_rises_while_the_destination_is_down(pair):
     eventually(lambda: (lag() or 9) < 1 and pair.is_equal())
     mirror.stop()
     assert mirror.process.returncode == 0
+
+
+@pytest.mark.parametrize("kind", ["witan", *harness.in_long_run("etcd")])
+def test_mirror_that_is_behind_writes_only_the_last_changes_of_busy_keys(make_cluster, tmp_path, kind):
+    with Pair(tmp_path, make_cluster(1, "witan")[0], make_cluster(1, kind)[0]) as pair:
+        put_all(pair.source, [(b"/a/deleted", b""), (b"/a/rewritten", b"")])
+        pair.mirror().says("following")
+        before = pair.copy.get(CHECKPOINT).header.revision
+        pair.servers[1].pause()
+        for number in range(40):
+            pair.source.delete(b"/a/rewritten")
+            put_all(pair.source, [(key, b"%d" % number) for key in (b"/a/deleted", b"/a/rewritten")])
+            pair.source.delete(b"/a/deleted")
+        time.sleep(1.3)  # the length of the fault: changes are merged after one second
+        pair.servers[1].resume()
+        eventually(lambda: pairs_of(pair.copy) == [(b"/a/rewritten", b"39")])
+        assert pair.copy.get(CHECKPOINT).header.revision - before < 60
+        assert pair.verify()["at_checkpoint"]
 
 
 def test_foreign_keys_are_replaced_only_on_request(pair):

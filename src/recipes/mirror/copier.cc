@@ -91,10 +91,11 @@ void Copier::watch(const client::ViewStart& start) {
 }
 
 void Copier::on_batch(client::ViewBatch batch) {
+  const Instant now = clusters_.loop().now();
   for (client::Event& event : batch.events) {
     std::optional<std::string> key = clusters_.prefixes.copy_of(event.kv.key);
     if (!key) continue;
-    Change change{.key = *std::move(key), .revision = event.kv.mod_revision};
+    Change change{.key = *std::move(key), .revision = event.kv.mod_revision, .arrived = now};
     if (event.type == client::EventType::Put) change.value = std::move(event.kv.value);
     changes_.add(std::move(change));
   }
@@ -197,7 +198,7 @@ Checkpoint Copier::checkpoint_after(const Portion& portion) const {
 
 void Copier::commit() {
   busy_ = true;
-  const Portion portion = changes_.next_portion();
+  const Portion portion = changes_.next_portion(clusters_.loop().now());
   const Checkpoint next = checkpoint_after(portion);
   const std::string key = checkpoint_key(clusters_.prefixes.destination);
   client::TxnRequest request{
@@ -214,7 +215,7 @@ void Copier::commit() {
     progress_.destination_revision = stored_at_ = response->header.revision;
     committed_at_ = clusters_.loop().now();
     changes_.remove(portion);
-    progress_.changes += portion.changes;
+    progress_.changes += portion.keys;
     const auto alive = guard_.watch();
     // A mirror that ends at its milestone must not leave a part of a revision.
     if (!checkpoint_.partial) note_progress(checkpoint_.revision);
