@@ -16,7 +16,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "foundation/env/testing/fake_socket.h"
+#include "foundation/env/testing/test_loop.h"
 #include "foundation/os/authority.h"
+#include "foundation/os/handshakes.h"
 #include "foundation/os/loop.h"
 #include "foundation/os/network.h"
 #include "foundation/os/tls_client.h"
@@ -316,10 +319,10 @@ TEST_F(CertificateNetworkTest, ClientReadsAChangedFileInItsDirectoryOfAuthoritie
 }
 
 TEST_F(CertificateNetworkTest, OldestSilentConnectionIsClosedAtTheLimit) {
-  policy.max_handshakes = 3;
+  policy.max_handshakes = 1;
   policy.handshake = seconds(600);
   listen();
-  for (int i = 0; i < 3; ++i) ASSERT_NE(connect_through(plain), nullptr);
+  for (int i = 0; i < 8; ++i) ASSERT_NE(connect_through(plain), nullptr);
   EXPECT_TRUE(is_served(connect("alice")));
   run_until([&] { return clients.front().closed; });
   EXPECT_EQ(std::ranges::count(clients, true, &End::closed), 1);
@@ -332,6 +335,135 @@ TEST_F(CertificateNetworkTest, SlowHandshakeIsClosed) {
   ASSERT_NE(client, nullptr);
   run_until([&] { return client->closed; });
   EXPECT_THAT(log.text, HasSubstr("in time"));
+}
+
+// ---- Large output
+
+// More than the buffers of a socket take.
+Blob numbered_text() {
+  std::string text;
+  while (text.size() < 12'000'000) text += std::to_string(text.size()) + std::string(500, ' ');
+  return Blob(text);
+}
+
+TEST_F(CertificateNetworkTest, UnreadOutputStaysSharedAndTheClosingAlertFollowsIt) {
+  policy.half_closes = true;
+  listen();
+  End* const client = connect("alice", {.half_closes = true});
+  ASSERT_TRUE(is_served(client));
+  client->connection->pause_reading(true);
+  const End& server = accepted.back();
+  const Blob answer = numbered_text();
+  server.connection->write(Chain(answer));
+  server.connection->close_output();
+  server.send("dropped");
+  run_until([&] { return server.connection->unsent() < answer.size(); });
+  EXPECT_TRUE(is_served(client));
+  EXPECT_TRUE(answer.is_shared());
+  client->connection->pause_reading(false);
+  run_until([&] { return client->input_ended || client->closed; });
+  EXPECT_TRUE(client->input_ended);
+  EXPECT_TRUE(client->received == answer.view());
+  EXPECT_FALSE(answer.is_shared());
+}
+
+TEST_F(CertificateNetworkTest, SmallAnswerPassesALargeAnswerForManyClients) {
+  policy.accepts_plain = true;
+  listen();
+  for (int i = 0; i < 40; ++i) ASSERT_TRUE(is_served(i % 2 == 0 ? connect_through(plain) : connect("alice")));
+  const Blob large(std::string(300'000, 'x'));
+  loop.post([&] {
+    for (const End& end : accepted) {
+      end.connection->write(&end == &accepted.back() ? Chain("small") : Chain(large));
+      end.connection->close_after_flush();
+    }
+    loop.post([&] {
+      EXPECT_EQ(accepted.back().connection->unsent(), 0u);
+      const auto waits = [&](const End& end) { return end.connection->unsent() == large.size(); };
+      EXPECT_GE(std::ranges::count_if(accepted, waits), 30);
+      std::next(accepted.begin(), 20)->connection.reset();
+    });
+  });
+  run_until([&] { return std::ranges::all_of(clients, &End::closed); });
+  EXPECT_EQ(std::ranges::count(clients, large.view(), &End::received), 38);
+}
+
+// ---- Many handshakes, on virtual time
+
+class HandshakesTest : public CertificateNetworkTest {
+ public:
+  struct Caller {
+    std::shared_ptr<env::testing::Wire> at_server = std::make_shared<env::testing::Wire>();
+    std::shared_ptr<env::testing::Wire> at_client = std::make_shared<env::testing::Wire>();
+    std::unique_ptr<TlsStream> stream;
+
+    bool has_answer() const { return !at_server->to_client.empty(); }
+    void send() const { at_server->handler->on_bytes(std::exchange(at_client->to_client, {}).flatten()); }
+    void finish() const {
+      at_client->handler->on_bytes(std::exchange(at_server->to_client, {}).flatten());
+      send();
+    }
+  };
+
+  // Connects without a byte; send() then sends the hello.
+  Caller& dial(const std::string& host) {
+    Caller& caller = callers.emplace_back();
+    handshakes->accept(std::make_unique<env::testing::FakeSocket>(caller.at_server, host + ":1"),
+                       {.context = *server_context, .policy = rules});
+    caller.stream = std::make_unique<TlsStream>(
+        time, std::make_unique<env::testing::FakeSocket>(caller.at_client),
+        TlsStream::Role{.context = *client_context, .is_client = true, .server_name = "127.0.0.1"});
+    caller.stream->start_handshake({}, [](const Result<>& done) { EXPECT_TRUE(done); });
+    return caller;
+  }
+  Caller& greet(const std::string& host) {
+    dial(host).send();
+    time.run_for(milliseconds(10));
+    return callers.back();
+  }
+
+  const std::unique_ptr<const TlsContext> server_context =
+      TlsContext::with_certificates(files_of("n1"), TlsUse::Server, {}).value();
+  const std::unique_ptr<const TlsContext> client_context = TlsContext::trusting(authority.certificate).value();
+  const std::shared_ptr<const TlsPolicy> rules = std::make_shared<TlsPolicy>(TlsPolicy{.max_handshakes = 2});
+  env::testing::TestLoop time;
+  int served = 0;
+  const std::shared_ptr<Handshakes> handshakes = Handshakes::make({&time, [this](const auto&) { ++served; }}, rules);
+  std::list<Caller> callers;
+};
+
+TEST_F(HandshakesTest, BegunHandshakesFinishAndTheWaitDoesNotCountAgainstAClient) {
+  for (int i = 0; i < 18; ++i) greet("balancer");
+  for (const Caller& caller : callers) {
+    time.run_for(milliseconds(800));
+    EXPECT_LE(std::ranges::count_if(callers, &Caller::has_answer), 2);
+    ASSERT_TRUE(caller.at_server->alive && caller.has_answer());
+    caller.finish();
+  }
+  time.run();
+  EXPECT_EQ(served, 18);
+}
+
+TEST_F(HandshakesTest, SilentClientsAndAHostThatHangsDelayNoOtherHost) {
+  for (int i = 0; i < 5; ++i) dial("silent" + std::to_string(i));
+  for (int i = 0; i < 10; ++i) greet("hangs");
+  const Caller& other = greet("other");
+  EXPECT_TRUE(other.has_answer() && other.at_server->alive);
+}
+
+TEST_F(HandshakesTest, OldestHandshakeThatHangsLosesItsPlaceAfterTwoSeconds) {
+  const Caller& oldest = greet("b");
+  const Caller& second = greet("a");
+  const Caller& gone = greet("c");
+  const Caller& next = greet("d");
+  gone.at_server->handler->on_closed("closed by peer");
+  time.run_for(milliseconds(1900));
+  EXPECT_FALSE(next.has_answer());
+  time.run_for(milliseconds(200));
+  EXPECT_TRUE(next.has_answer());
+  EXPECT_FALSE(gone.has_answer());
+  EXPECT_FALSE(oldest.at_server->alive);
+  EXPECT_TRUE(second.at_server->alive);
 }
 
 }  // namespace witan::os::certificate_network_test

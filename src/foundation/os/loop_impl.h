@@ -17,6 +17,7 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 
+#include "foundation/os/bulk_turns.h"
 #include "foundation/os/fork_delay.h"
 #include "foundation/os/loop.h"
 #include "foundation/os/thread_pool.h"
@@ -111,6 +112,8 @@ struct Loop::Impl {
 
   absl::flat_hash_map<StreamId, TurnEndHandler*> streams;
   StreamId last_stream = 0;
+  BulkTurns bulk_turns;
+  std::string encoded;              // one slice of a stream, between its encoding and the system call
   std::vector<StreamId> dirty;      // waiting for on_turn_end
   std::vector<StreamId> finishing;  // used by end_turn only, swapped with dirty
   bool delays_forks = false;        // constant from the first post on

@@ -48,7 +48,8 @@ class Names;
 // All loops that are passed to a Network must be os::Loop (checked). A Network must outlive its listeners, connections
 // and connection attempts. Attempts that are pending when their loop is destroyed end without a callback.
 //
-// Connections use TCP_NODELAY and keep-alive. Everything written in one turn of the loop is sent with one system call.
+// Connections use TCP_NODELAY and keep-alive. Everything written in one turn of the loop is sent with one system call,
+// but large output is sent in slices (bulk_turns.h).
 // A paused connection holds at most 64 KiB that it has already read. After close_after_flush() on_bytes is not called
 // any more. Destroy a connection on its loop's thread, or after that thread has ended, but before the Loop object.
 //

@@ -1,5 +1,6 @@
 #include "foundation/os/stream.h"
 
+#include <linux/sock_diag.h>
 #include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -48,6 +49,19 @@ std::string remote_of(const asio::ip::tcp::socket& socket) {
 bool has_undelivered_bytes(asio::ip::tcp::socket& socket) {
   int bytes = 0;
   return socket.is_open() && ::ioctl(socket.native_handle(), SIOCOUTQ, &bytes) == 0 && bytes > 0;
+}
+
+// The bytes to encode next. The connection must keep the encoded bytes that the kernel does not take, so the result is
+// half of the kernel's free buffer, which also holds the overhead of packets. A full buffer gets a small piece, because
+// only a short write guarantees that epoll reports the socket later.
+size_t bytes_to_encode(asio::ip::tcp::socket& socket) {
+  constexpr size_t kLeast = size_t{4} << 10;
+  std::array<uint32_t, SK_MEMINFO_VARS> memory{};
+  socklen_t size = sizeof memory;
+  if (::getsockopt(socket.native_handle(), SOL_SOCKET, SO_MEMINFO, memory.data(), &size) != 0) return BulkTurns::kSmall;
+  const size_t buffer = memory[SK_MEMINFO_SNDBUF];
+  const size_t used = std::max(memory[SK_MEMINFO_WMEM_QUEUED], memory[SK_MEMINFO_WMEM_ALLOC]);  // TCP, Unix
+  return std::clamp((buffer - std::min(buffer, used)) / 2, kLeast, BulkTurns::kSlice);
 }
 
 // Makes the kernel probe an idle connection. A Unix socket rejects the options, and needs none.
@@ -99,7 +113,7 @@ Stream::~Stream() {
 
 void Stream::close_socket() {
   error_code ignored;
-  const bool is_finished = out_.empty() && (closing_ || output_ != Output::Open);
+  const bool is_finished = unsent() == 0 && (closing_ || output_ != Output::Open);
   if (options_.resets_unfinished && is_finished && socket_.is_open()) {
     socket_.set_option(asio::socket_base::linger(false, 0), ignored);
   }
@@ -171,7 +185,7 @@ void Stream::on_input_ended() {
   const StreamId id = id_;
   const bool continues = handler_->on_input_ended();
   if (loop.find_stream(id) == nullptr || continues || closing_ || ended_) return;
-  if (out_.empty()) return end("closed by peer");
+  if (unsent() == 0) return end("closed by peer");
   close_after_flush();
 }
 
@@ -210,85 +224,135 @@ void Stream::pause_reading(bool paused) {
 // ---- Writing
 
 void Stream::write(Chain&& bytes) {
-  if (closing_ || ended_ || output_ != Output::Open || bytes.empty()) return;
+  if (!accepts_output() || bytes.empty()) return;
   out_.append(std::move(bytes));
-  if (out_.size() > options_.low_water) above_low_water_ = true;
+  if (unsent() > options_.low_water) above_low_water_ = true;
   flush_at_turn_end();
 }
 
+bool Stream::announce(OutputSource& source, size_t bytes) {
+  if (!accepts_output()) return false;
+  source_ = &source;
+  announced_ += bytes;
+  if (unsent() > options_.low_water) above_low_water_ = true;
+  flush_at_turn_end();
+  return true;
+}
+
 void Stream::flush_at_turn_end() {
-  if (turn_end_requested_ || waiting_to_write_) return;
+  if (turn_end_requested_ || wait_ != Wait::None) return;
   turn_end_requested_ = true;
   loop_.impl().request_turn_end(id_);
 }
 
 void Stream::on_turn_end() {
   turn_end_requested_ = false;
-  if (!waiting_to_write_ && !ended_) flush();
+  if (wait_ == Wait::None && !ended_) flush();
 }
 
 // The error is ignored here, because the write that follows fails with the same error and its reason.
 void Stream::on_writable(const error_code&) {
-  waiting_to_write_ = false;
+  wait_ = Wait::None;
   if (!ended_) flush();
 }
 
 void Stream::flush() {
-  while (!out_.empty()) {
+  while (unsent() > 0) {
+    const size_t slice = std::min(unsent(), BulkTurns::kSlice);
+    const bool may_send = slice <= BulkTurns::kSmall || loop_.impl().bulk_turns.admit(slice);
+    if (!may_send) {
+      wait_for_bulk_turn();
+      break;
+    }
     if (!send_some()) return;
   }
   after_flush();
 }
 
-// Sends the first pieces. False if the rest has to wait or the connection has ended.
-bool Stream::send_some() {
+void Stream::wait_for_bulk_turn() {
+  wait_ = Wait::BulkTurn;
+  loop_.impl().bulk_turns.wait(loop_, [&loop = loop_.impl(), id = id_] {
+    auto* const stream = static_cast<Stream*>(loop.find_stream(id));
+    if (stream == nullptr || stream->ended_) return;
+    stream->wait_ = Wait::None;
+    const bool continues = stream->send_some();
+    if (continues) stream->flush();
+  });
+}
+
+bool Stream::send_some() { return out_.empty() ? send_announced() : send_written(); }
+
+bool Stream::send_written() {
   thread_local std::vector<std::string_view> pieces;
   std::array<iovec, kMaxSendPieces> vectors;
   out_.peek(pieces, kMaxSendPieces);
   size_t total = 0;
-  for (size_t i = 0; i < pieces.size(); ++i) {
-    vectors[i] = {const_cast<char*>(pieces[i].data()), pieces[i].size()};
-    total += pieces[i].size();
+  size_t count = 0;
+  for (; count < pieces.size() && total < BulkTurns::kSlice; ++count) {
+    const std::string_view piece = pieces[count].substr(0, BulkTurns::kSlice - total);
+    vectors[count] = {const_cast<char*>(piece.data()), piece.size()};
+    total += piece.size();
   }
+  const std::optional<size_t> sent = send({vectors.data(), count});
+  if (!sent) return false;
+  out_.consume(*sent);
+  if (*sent < total) wait_until_writable();
+  return *sent == total;
+}
+
+bool Stream::send_announced() {
+  const size_t bytes = announced_ <= BulkTurns::kSmall ? announced_ : std::min(announced_, bytes_to_encode(socket_));
+  std::string& encoded = loop_.impl().encoded;
+  encoded.clear();
+  announced_ -= bytes;
+  source_->encode(bytes, encoded);
+  iovec vector{encoded.data(), encoded.size()};
+  const std::optional<size_t> sent = send({&vector, 1});
+  if (!sent) return false;
+  if (*sent == encoded.size()) return true;
+  out_.append(Blob(std::string_view(encoded).substr(*sent)));  // a Chain would keep the buffer of a string
+  if (unsent() > options_.low_water) above_low_water_ = true;  // the encoding adds bytes
+  wait_until_writable();
+  return false;
+}
+
+std::optional<size_t> Stream::send(std::span<iovec> vectors) {
   msghdr message{};
   message.msg_iov = vectors.data();
-  message.msg_iovlen = pieces.size();
+  message.msg_iovlen = vectors.size();
   ssize_t sent = 0;
   do {
     sent = ::sendmsg(socket_.native_handle(), &message, MSG_NOSIGNAL | MSG_DONTWAIT);
   } while (sent < 0 && errno == EINTR);
-  if (sent < 0 && errno != EAGAIN && errno != EWOULDBLOCK) {
-    std::string text;
-    end(reason_of(error_code(errno, boost::system::system_category()), text));
-    return false;
-  }
-  if (sent > 0) out_.consume(static_cast<size_t>(sent));
-  if (sent == static_cast<ssize_t>(total)) return true;
-  wait_until_writable();
-  after_flush();
-  return false;
+  if (sent >= 0) return static_cast<size_t>(sent);
+  if (errno == EAGAIN || errno == EWOULDBLOCK) return 0;
+  std::string text;
+  end(reason_of(error_code(errno, boost::system::system_category()), text));
+  return std::nullopt;
 }
 
+// May destroy this connection, so callers must return right after the call.
 void Stream::wait_until_writable() {
-  waiting_to_write_ = true;
+  wait_ = Wait::KernelBuffer;
   socket_.async_wait(asio::socket_base::wait_write, later(&Stream::on_writable));
+  after_flush();
 }
 
 // May destroy this connection, so callers must return right after the call.
 void Stream::after_flush() {
-  if (output_ == Output::Ending && out_.empty()) {
+  if (output_ == Output::Ending && unsent() == 0) {
     output_ = Output::Ended;
     error_code ignored;
     socket_.shutdown(asio::socket_base::shutdown_send, ignored);
   }
-  if (closing_ && out_.empty() && !half_closed_) {
+  if (closing_ && unsent() == 0 && !half_closed_) {
     half_closed_ = true;
     if (input_ended_) return end("closed by peer");
     error_code ignored;
     socket_.shutdown(asio::socket_base::shutdown_send, ignored);
     read();
   }
-  if (above_low_water_ && out_.size() <= options_.low_water) {
+  if (above_low_water_ && unsent() <= options_.low_water) {
     above_low_water_ = false;
     if (handler_ != nullptr) handler_->on_drained();
   }
@@ -305,21 +369,21 @@ void Stream::close_after_flush() {
 }
 
 void Stream::close_output() {
-  if (closing_ || ended_ || output_ != Output::Open) return;
+  if (!accepts_output()) return;
   output_ = Output::Ending;
   flush_at_turn_end();
 }
 
 void Stream::arm_linger() {
-  linger_unsent_ = out_.size();
+  linger_unsent_ = unsent();
   linger_timer_ = loop_.call_at(loop_.now() + options_.linger, [this] { on_linger(); });
 }
 
 void Stream::on_linger() {
   linger_timer_ = 0;
-  const bool progress = !out_.empty() && out_.size() < linger_unsent_;
-  if (progress) return arm_linger();
-  end(out_.empty() ? "closed" : "closed: the peer did not read what was sent");
+  const bool progress = unsent() > 0 && unsent() < linger_unsent_;
+  if (progress || wait_ == Wait::BulkTurn) return arm_linger();
+  end(unsent() == 0 ? "closed" : "closed: the peer did not read what was sent");
 }
 
 void Stream::end(std::string_view reason) {
@@ -327,6 +391,7 @@ void Stream::end(std::string_view reason) {
   end_reason_ = reason;
   close_socket();
   out_.clear();
+  announced_ = 0;
   held_ = 0;
   loop_.cancel(std::exchange(linger_timer_, 0));
   report_end();

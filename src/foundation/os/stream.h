@@ -1,21 +1,26 @@
 // Stream: a TCP connection on a Loop. Private to os, because it includes Asio.
 #pragma once
 
+#include <sys/uio.h>
+
 #include <cstddef>
 #include <memory>
+#include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
 #include <boost/asio/ip/tcp.hpp>
 
 #include "foundation/env/network.h"
+#include "foundation/os/lazy_output.h"
 #include "foundation/os/loop_impl.h"
 #include "foundation/os/network.h"
 #include "foundation/os/read_buffer_size.h"
 
 namespace witan::os {
 
-class Stream final : public env::Connection, public TurnEndHandler {
+class Stream final : public env::Connection, public LazyOutput, public TurnEndHandler {
  public:
   // Requires: `socket` is connected and belongs to the loop's context.
   Stream(Loop& loop, boost::asio::ip::tcp::socket socket, const NetworkOptions& options);
@@ -25,12 +30,13 @@ class Stream final : public env::Connection, public TurnEndHandler {
 
   void start(env::ConnectionHandler& handler) override;
   void write(Chain&& bytes) override;
-  size_t unsent() const override { return out_.size(); }
+  size_t unsent() const override { return out_.size() + announced_; }
   void pause_reading(bool paused) override;
   void close_after_flush() override;
   void close_output() override;
   const env::PeerInfo& peer() const override { return peer_; }
 
+  bool announce(OutputSource& source, size_t bytes) override;
   void on_turn_end() override;
 
  private:
@@ -45,7 +51,15 @@ class Stream final : public env::Connection, public TurnEndHandler {
   void close_socket();
   void flush_at_turn_end();
   void flush();
+  bool accepts_output() const { return !closing_ && !ended_ && output_ == Output::Open; }
+  void wait_for_bulk_turn();
+  // These three send at most BulkTurns::kSlice. They return false if the rest has to wait or the connection has ended;
+  // the connection may then have been destroyed.
   bool send_some();
+  bool send_written();
+  bool send_announced();
+  // Returns the bytes that the kernel took; nullopt if the connection has ended, and may have been destroyed.
+  std::optional<size_t> send(std::span<iovec> vectors);
   void wait_until_writable();
   void on_writable(const boost::system::error_code& error);
   void after_flush();
@@ -73,8 +87,10 @@ class Stream final : public env::Connection, public TurnEndHandler {
   bool input_ended_ = false;  // the peer has closed its sending side, and may still read
 
   Chain out_;
-  bool turn_end_requested_ = false;  // on_turn_end will be called
-  bool waiting_to_write_ = false;    // the kernel's buffer is full
+  OutputSource* source_ = nullptr;
+  size_t announced_ = 0;                                                          // bytes in source_, which follow out_
+  bool turn_end_requested_ = false;                                               // on_turn_end will be called
+  enum class Wait : uint8_t { None, KernelBuffer, BulkTurn } wait_ = Wait::None;  // of the output
   bool above_low_water_ = false;
 
   enum class Output : uint8_t { Open, Ending, Ended } output_ = Output::Open;  // for close_output()

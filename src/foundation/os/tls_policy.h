@@ -72,7 +72,7 @@ struct TlsPolicy {
   bool reloads_on_use = false;
 
   Duration handshake = seconds(10);  // an accepted connection is closed if its handshake takes longer
-  // For each loop of a listener. At the limit, the host with the most unfinished handshakes loses its oldest.
+  // The begun handshakes on each loop of a listener. Up to eight times as many connections wait (handshakes.h).
   size_t max_handshakes = 1024;
   std::string port_name{};  // for the log: "the etcd port"
   Logger log{};

@@ -14,6 +14,7 @@
 #include <openssl/x509v3.h>
 
 #include "foundation/base/check.h"
+#include "foundation/base/openssl_pointer.h"
 #include "foundation/env/tls_rejection.h"
 #include "foundation/os/fork_delay.h"
 #include "foundation/os/tls_advice.h"
@@ -57,6 +58,11 @@ int find_key(SSL* ssl, const unsigned char* id, size_t size, SSL_SESSION** sessi
   if (!role.unknown_key) *session = session_of(ssl, *key);
   // A server with a certificate would go on without the key, and the client would not offer its next key.
   return role.unknown_key && role.uses_certificates() ? 0 : 1;
+}
+
+// SSL_get_error() needs an empty queue of errors. ERR_clear_error() visits all slots, also those of an empty queue.
+void clear_openssl_errors() {
+  if (ERR_peek_error() != 0) ERR_clear_error();
 }
 
 std::string openssl_error_text() {
@@ -136,6 +142,24 @@ void prepare_server(SSL_CTX* context, bool accepts_keys) {
   CHECK(SSL_CTX_set_session_id_context(context, kSuiteNumber.data(), kSuiteNumber.size()) == 1);
 }
 
+// For a certificate without a chain, OpenSSL searches the issuer and verifies the signature in every handshake. With a
+// single trusted certificate, that search always has the same result, so this function makes the search once.
+void prepare_own_chain(SSL_CTX* context) {
+  X509_STORE* const store = SSL_CTX_get_cert_store(context);
+  X509* const own = SSL_CTX_get0_certificate(context);
+  if (own == nullptr || sk_X509_OBJECT_num(X509_STORE_get0_objects(store)) != 1) return;
+  const OpenSslPointer<X509_STORE_CTX, X509_STORE_CTX_free> search(X509_STORE_CTX_new());
+  CHECK(X509_STORE_CTX_init(search.get(), store, own, nullptr) == 1);
+  const bool is_valid = X509_verify_cert(search.get()) == 1;
+  clear_openssl_errors();
+  const STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(search.get());
+  if (!is_valid || sk_X509_num(chain) != 2) return;
+  // A chain from the certificate's file has precedence over the extra chain.
+  X509* const issuer = sk_X509_value(chain, 1);
+  X509_up_ref(issuer);
+  CHECK(SSL_CTX_add_extra_chain_cert(context, issuer) == 1);
+}
+
 // Says why a connection had to begin with a preface.
 std::string reason_for_preface(const TlsStream::Role& role, const env::PeerInfo& peer) {
   if (role.has_linked_server) return "its certificate is trusted only for links between datacenters";
@@ -145,7 +169,7 @@ std::string reason_for_preface(const TlsStream::Role& role, const env::PeerInfo&
 
 }  // namespace
 
-// OpenSSL's end of the connection. Received bytes are read in place; encrypted records are sent without joining them.
+// OpenSSL's end of the connection. Received bytes are read in place.
 struct TlsPipe {
   static TlsStream& stream(BIO* bio) { return *static_cast<TlsStream*>(BIO_get_data(bio)); }
 
@@ -164,7 +188,9 @@ struct TlsPipe {
 
   static int write(BIO* bio, const char* bytes, int size) {
     const std::string_view encrypted(bytes, static_cast<size_t>(size));
-    if (encrypted.size() < Chain::kShareFrom) {
+    if (stream(bio).encoded_ != nullptr) {
+      stream(bio).encoded_->append(encrypted);
+    } else if (encrypted.size() < Chain::kShareFrom) {
       stream(bio).out_.append(encrypted);
     } else {
       stream(bio).out_.append(Blob(encrypted));
@@ -235,6 +261,7 @@ Result<std::unique_ptr<const TlsContext>> TlsContext::with_certificates(const Ce
                                                                         std::vector<ClusterKey> keys) {
   std::unique_ptr<TlsContext> context = without_certificates(use, std::move(keys));
   TRY(load_certificate_files(context->get(), files, use));
+  if (use == TlsUse::Server) prepare_own_chain(context->get());
   if (!files.revocations.empty()) context->revocations_ = TRY(Revocations::read(files.revocations, files.rules));
   context->rules_ = files.rules;
   return std::unique_ptr<const TlsContext>(std::move(context));
@@ -246,8 +273,11 @@ TlsContext::~TlsContext() {
 }
 
 TlsStream::TlsStream(env::Loop& loop, std::unique_ptr<env::Connection> below, Role role)
-    : loop_(loop), role_(std::move(role)), below_(std::move(below)), peer_(below_->peer()),
-      ssl_(SSL_new(role_.context.get())) {
+    : loop_(loop), role_(std::move(role)), below_(std::move(below)), lazy_(dynamic_cast<LazyOutput*>(below_.get())),
+      peer_(below_->peer()) {}
+
+void TlsStream::make_ssl() {
+  ssl_ = SSL_new(role_.context.get());
   CHECK(ssl_ != nullptr);
   SSL_set_app_data(ssl_, &role_);
   BIO* pipe = TlsPipe::make(*this);
@@ -281,8 +311,33 @@ void TlsStream::start_handshake(std::string_view answer_to_plain, Function<void(
   if (role_.is_client) advance_handshake();
 }
 
+void TlsStream::hold_handshake(Task on_hello) {
+  is_held_ = true;
+  on_hello_ = std::move(on_hello);
+}
+
+// Reading continues after a hello of a usual size, so that a client that gives up costs no handshake.
+void TlsStream::hold_input() {
+  constexpr size_t kUsualHello = size_t{4} << 10;
+  unread_ = std::exchange(in_, {});
+  if (unread_.size() >= kUsualHello) below_->pause_reading(true);
+  if (on_hello_) std::exchange(on_hello_, nullptr)();
+}
+
+void TlsStream::release_handshake() {
+  CHECK(is_held_ && state_ == State::Handshake);
+  is_held_ = false;
+  below_->pause_reading(false);
+  const std::string hello = std::exchange(unread_, {});
+  in_ = hello;
+  advance_handshake();
+  in_ = {};
+}
+
 void TlsStream::advance_handshake() {
-  ERR_clear_error();
+  if (is_held_) return hold_input();
+  if (ssl_ == nullptr) make_ssl();
+  clear_openssl_errors();
   const int result = SSL_do_handshake(ssl_);
   const int error = result == 1 ? SSL_ERROR_NONE : SSL_get_error(ssl_, result);
   flush();
@@ -379,10 +434,7 @@ void TlsStream::on_first_bytes() {
     unread_ = std::exchange(in_, {});  // the second byte decides
     return;
   }
-  if (accepts_plain) {
-    SSL_free(std::exchange(ssl_, nullptr));
-    return open();
-  }
+  if (accepts_plain) return open();
   Chain answer;
   answer.append(answer_to_plain_);
   if (!answer.empty()) below_->write(std::move(answer));
@@ -402,14 +454,14 @@ void TlsStream::on_first_bytes() {
 // May destroy this object, so callers must return right after the call.
 void TlsStream::deliver() {
   std::array<char, kRecord> plain;
-  while (!paused_ && handler_ != nullptr && state_ == State::Open) {
+  // OpenSSL does not read ahead, and `plain` takes a whole record. So without input, OpenSSL has nothing to deliver.
+  while (!in_.empty() && !paused_ && handler_ != nullptr && state_ == State::Open) {
     if (ssl_ == nullptr) {
-      if (in_.empty()) break;
       if (!deliver_plain(std::exchange(in_, {}))) return;
       continue;
     }
     size_t n = 0;
-    ERR_clear_error();
+    clear_openssl_errors();
     if (SSL_read_ex(ssl_, plain.data(), plain.size(), &n) != 1) {
       const int error = SSL_get_error(ssl_, 0);
       input_ended_ = input_ended_ || (error == SSL_ERROR_ZERO_RETURN && stays_half_open());
@@ -497,40 +549,61 @@ void TlsStream::resume() {
 
 // ---- Writing
 
-void TlsStream::encrypt(std::string_view bytes) {
-  size_t n = 0;
-  ERR_clear_error();
-  if (SSL_write_ex(ssl_, bytes.data(), bytes.size(), &n) == 1) return;
-  // Writing to memory cannot fail, so the connection is broken. on_closed reports its end.
-  state_ = State::Closing;
-  below_->close_after_flush();
-}
-
-// Small pieces are copied into a common record; large pieces are encrypted in place.
 void TlsStream::write(Chain&& bytes) {
   if (state_ != State::Open || output_ended_ || bytes.empty() || close_if_revoked()) return;
   unsent_plain_ = (below_->unsent() == 0 ? 0 : unsent_plain_) + bytes.size();
   if (ssl_ == nullptr) return below_->write(std::move(bytes));
-  std::vector<std::string_view> pieces;
-  bytes.peek(pieces, SIZE_MAX);
-  std::array<char, kRecord> block;
-  size_t filled = 0;
-  for (std::string_view piece : pieces) {
-    while (!piece.empty()) {
-      if (filled == 0 && piece.size() >= block.size()) {
-        encrypt(piece.substr(0, block.size()));
-        piece.remove_prefix(block.size());
-        continue;
-      }
-      const size_t n = std::min(piece.size(), block.size() - filled);
-      std::memcpy(block.data() + filled, piece.data(), n);
-      piece.remove_prefix(n);
-      filled += n;
-      if (filled == block.size()) encrypt({block.data(), std::exchange(filled, 0)});
-    }
+  if (lazy_ != nullptr) {
+    const bool is_open = lazy_->announce(*this, bytes.size());
+    if (is_open) plain_.append(std::move(bytes));
+    return;
   }
-  if (filled > 0) encrypt({block.data(), filled});
+  plain_.append(std::move(bytes));
+  std::string records;
+  encode(plain_.size(), records);
+  out_.append(records);
   flush();
+}
+
+void TlsStream::encode(size_t bytes, std::string& out) {
+  encoded_ = &out;
+  bool is_intact = true;
+  while (bytes > 0 && is_intact) {
+    const size_t size = std::min(bytes, kRecord);
+    is_intact = encrypt_record(size);
+    bytes -= size;
+  }
+  if (is_intact && plain_.empty() && output_ended_) SSL_shutdown(ssl_);
+  encoded_ = nullptr;
+  if (plain_.empty()) plain_ = Chain();  // an idle connection keeps no buffer
+  if (is_intact) return;
+  // Writing to memory cannot fail, so the connection is broken. No later record may follow the gap. on_closed reports
+  // the end.
+  plain_.consume(bytes);
+  SSL_set_shutdown(ssl_, SSL_SENT_SHUTDOWN);
+  if (state_ == State::Open) state_ = State::Closing;
+  below_->close_after_flush();
+}
+
+// Small pieces are copied into a common record; large pieces are encrypted in place.
+bool TlsStream::encrypt_record(size_t size) {
+  thread_local std::vector<std::string_view> first;
+  size_t written = 0;
+  clear_openssl_errors();
+  plain_.peek(first, 1);
+  if (first.front().size() >= size) {
+    const int result = SSL_write_ex(ssl_, first.front().data(), size, &written);
+    plain_.consume(size);
+    return result == 1;
+  }
+  std::array<char, kRecord> record;
+  for (size_t filled = 0; filled < size;) {
+    plain_.peek(first, 1);
+    const size_t copied = first.front().copy(record.data() + filled, size - filled);
+    plain_.consume(copied);
+    filled += copied;
+  }
+  return SSL_write_ex(ssl_, record.data(), size, &written) == 1;
 }
 
 void TlsStream::flush() {
@@ -547,8 +620,10 @@ void TlsStream::on_drained() {
 // ---- Ending
 
 void TlsStream::send_closing_alert() {
-  ERR_clear_error();
-  if (ssl_ != nullptr && !std::exchange(output_ended_, true)) SSL_shutdown(ssl_);
+  clear_openssl_errors();
+  if (ssl_ == nullptr || output_ended_) return;
+  output_ended_ = true;
+  if (plain_.empty()) SSL_shutdown(ssl_);  // otherwise encode() adds the alert
   flush();
 }
 

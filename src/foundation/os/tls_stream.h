@@ -12,6 +12,7 @@
 #include "foundation/env/network.h"
 #include "foundation/os/certificate_files.h"
 #include "foundation/os/cluster_key.h"
+#include "foundation/os/lazy_output.h"
 #include "foundation/os/revocations.h"
 #include "foundation/os/tls_credentials.h"
 #include "foundation/os/tls_policy.h"
@@ -57,8 +58,8 @@ class TlsContext {
 };
 
 // A connection that encrypts its bytes and sends them through the connection `below`. All calls are made on the loop of
-// `below`.
-class TlsStream final : public env::Connection, private env::ConnectionHandler {
+// `below`. If `below` is a LazyOutput, as every real socket is, bytes are encrypted only when they can be sent.
+class TlsStream final : public env::Connection, private env::ConnectionHandler, private OutputSource {
  public:
   // State of one end during the handshake, for OpenSSL's callbacks.
   struct Role {
@@ -96,6 +97,10 @@ class TlsStream final : public env::Connection, private env::ConnectionHandler {
   // below, so `done` must not destroy this object. Errors: Refused if the other end does not know the key, otherwise
   // Unavailable. A client that does not speak TLS receives `answer_to_plain`.
   void start_handshake(std::string_view answer_to_plain, Function<void(Result<>)> done);
+  // For a server, before start_handshake(): the first bytes of TLS only cause a call of `on_hello`. The handshake then
+  // waits for release_handshake(), which must not be called after `done`.
+  void hold_handshake(Task on_hello);
+  void release_handshake();
   // True if the other end has sent any bytes.
   bool has_received() const { return has_received_; }
 
@@ -116,7 +121,10 @@ class TlsStream final : public env::Connection, private env::ConnectionHandler {
   bool on_input_ended() override;
   void on_closed(std::string_view reason) override;
 
+  void make_ssl();
   void advance_handshake();
+  // Keeps the input of a handshake that is held.
+  void hold_input();
   bool uses_certificates() const { return role_.uses_certificates(); }
   bool is_certified_server() const { return role_.policy != nullptr && !role_.is_client; }
   bool half_closes() const { return role_.policy != nullptr && role_.policy->half_closes; }
@@ -127,7 +135,9 @@ class TlsStream final : public env::Connection, private env::ConnectionHandler {
   std::string certificate_error() const;
   bool is_plain(std::string_view bytes) const;
   void fail_handshake(Code code, std::string why);
-  void encrypt(std::string_view bytes);
+  void encode(size_t bytes, std::string& out) override;
+  // Encrypts the first `size` bytes of plain_ as one record, and consumes them. Returns false after an error.
+  bool encrypt_record(size_t size);
   void flush();
   void resume();
   void deliver();
@@ -139,23 +149,28 @@ class TlsStream final : public env::Connection, private env::ConnectionHandler {
   env::Loop& loop_;
   Role role_;
   std::unique_ptr<env::Connection> below_;
+  LazyOutput* const lazy_;  // below_; null if write() must encrypt at once
   env::PeerInfo peer_;
-  ssl_st* ssl_;  // null after a client has chosen plain text
+  ssl_st* ssl_ = nullptr;  // null before the handshake begins, and after a client has chosen plain text
   State state_ = State::Handshake;
   std::string_view answer_to_plain_;
   Function<void(Result<>)> handshake_done_;
+  Task on_hello_;
+  bool is_held_ = false;
   bool has_received_ = false;
   bool speaks_tls_ = false;           // the first bytes were those of TLS
   std::string_view missing_preface_;  // the bytes that must follow, of TlsPolicy::guest_preface
   bool input_ended_ = false;          // the other end sends no more
   bool input_end_reported_ = false;
-  bool output_ended_ = false;  // the closing alert was written
+  bool output_ended_ = false;  // the closing alert was written, or follows plain_
 
   env::ConnectionHandler* handler_ = nullptr;  // null before start() and after on_closed
   bool paused_ = true;                         // until start()
   std::string_view in_;                        // encrypted bytes for OpenSSL to read, during a call
   std::string unread_;                         // encrypted bytes that were not read before a pause
-  Chain out_;                                  // encrypted bytes for the connection below
+  Chain plain_;                                // written and not encrypted yet
+  Chain out_;                                  // records of handshakes and alerts for the connection below
+  std::string* encoded_ = nullptr;             // takes all records instead of out_, during encode()
   size_t unsent_plain_ = 0;                    // bytes passed to write() since below_ had nothing unsent
   std::string end_reason_;                     // for an end before start()
   bool* destroyed_ = nullptr;                  // set by the destructor while a handler is called
