@@ -9,6 +9,7 @@
 #include <cstdlib>
 #include "core/serving/access/token_uses.h"
 #include "foundation/os/input_file.h"
+#include "foundation/os/machine.h"
 #include "foundation/wire/json_object.h"
 
 namespace witan::server {
@@ -36,6 +37,9 @@ Result<std::string> read_root_password(const std::string& path) {
   return password;
 }
 
+// Half of the cores, because anybody can keep these threads busy with wrong passwords.
+size_t hashing_threads(size_t cores) { return cores == 1 ? 1 : std::clamp<size_t>(cores / 2, 2, 8); }
+
 template <class T>
 Result<T> of_flag(std::string_view flag, Result<T> result) {
   if (!result) result.error().message.insert(0, fmt::format("{}: ", flag));
@@ -47,10 +51,11 @@ Result<T> of_flag(std::string_view flag, Result<T> result) {
 Result<> MemberAccess::open(const config::Config& config, const Logger& log) {
   const config::AccessConfig& access = config.access;
   options_ = {.random = auth::random_secret,
-              .hashing = &hashing_.loop(),
-              .matched_passwords = std::make_shared<api::MatchedPasswords>(),
               .hash_cost = access.hash_cost,
               .token_ttl = access.jwt ? access.jwt->ttl : access.token_ttl};
+  for (size_t left = hashing_threads(os::usable_cores()); left > 0; --left) {
+    options_.hashing.push_back({&hashing_.emplace_back("passwords").loop(), std::make_shared<api::MatchedPasswords>()});
+  }
   options_.token_uses = std::make_shared<api::TokenUses>(options_.token_ttl);
   if (access.jwt) options_.jwt = TRY(of_flag("--auth-token", read_signer(*access.jwt)));
   if (access.limits.requests_per_second != 0 || access.limits.watchers != 0 || access.limits.leases != 0 ||

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -24,7 +25,7 @@ class MemberAccess {
   Result<> open(const config::Config& config, const Logger& log);
   // Must be called before the API loops are destroyed, because the threads post to them.
   void stop() {
-    hashing_.stop();
+    for (os::LoopThread& thread : hashing_) thread.stop();
     if (tickets_) tickets_->stop();
   }
   void add_kerberos(api::zookeeper::Options& options);
@@ -33,7 +34,7 @@ class MemberAccess {
   const api::AccessWishes& wishes() const { return wishes_; }
 
  private:
-  os::LoopThread hashing_{"passwords"};
+  std::deque<os::LoopThread> hashing_;
   api::zookeeper::KerberosAcceptor kerberos_;
   std::optional<os::LoopThread> tickets_;  // only with `kerberos_`
   std::unique_ptr<os::LineFile> audit_;

@@ -80,7 +80,7 @@ TEST_F(AccessControlTest, OnlyALoginThatMayBeStaleSucceedsWithoutALeader) {
 
 TEST_F(AccessControlTest, APasswordThatChangesDuringItsCheckIsRefused) {
   env::testing::TestLoop hashing;
-  options.hashing = &hashing;
+  options.hashing = {{&hashing}};
   AccessControl slow(loop, client, options);
   std::optional<bool> accepted;
   slow.log_in({"h:1", "alice", "right"}, [&](const Result<std::string>& got) { accepted = got.has_value(); });
@@ -93,7 +93,7 @@ TEST_F(AccessControlTest, APasswordThatChangesDuringItsCheckIsRefused) {
 
 TEST_F(AccessControlTest, ALoginThatShowsUsersHashesNothingForAnUnknownName) {
   env::testing::TestLoop hashing;  // never runs
-  options.hashing = &hashing;
+  options.hashing = {{&hashing}};
   AccessControl slow(loop, client, options);
   std::vector<std::string> refused;
   for (const std::string name : {"alice", "eve"}) {
@@ -106,7 +106,8 @@ TEST_F(AccessControlTest, ALoginThatShowsUsersHashesNothingForAnUnknownName) {
 }
 
 TEST_F(AccessControlTest, FrontEndsShareMatchedPasswords) {
-  options.matched_passwords = std::make_shared<MatchedPasswords>();
+  const auto shared = std::make_shared<MatchedPasswords>();
+  options.hashing = {{&loop, shared}};
   const auto matches = [&](const std::string& password, const std::string& hash) {
     Passwords passwords(loop, options);
     bool matched = false;
@@ -116,10 +117,10 @@ TEST_F(AccessControlTest, FrontEndsShareMatchedPasswords) {
   };
   const std::string hash = tables().users[0].password;
   EXPECT_TRUE(matches("right", hash));
-  EXPECT_TRUE(options.matched_passwords->contains(MatchedPasswords::proof_of("right", hash)));
+  EXPECT_TRUE(shared->contains(MatchedPasswords::proof_of("right", hash)));
   for (int i = 0; i < 2; ++i) EXPECT_FALSE(matches("wrong", hash));
   // bcrypt would refuse this pair.
-  options.matched_passwords->add(MatchedPasswords::proof_of("known", "no hash"));
+  shared->add(MatchedPasswords::proof_of("known", "no hash"));
   EXPECT_TRUE(matches("known", "no hash"));
 }
 
@@ -145,13 +146,72 @@ TEST_F(AccessControlTest, AFloodOfPasswordsDelaysAndRefusesItsOwnAddress) {
   Passwords passwords(loop, options);
   std::string order;
   for (size_t i = 0; i < Passwords::kMaxWaitingOfAddress + 2; ++i) {
-    passwords.verify("flood:" + std::to_string(i), "p", {"u", "no hash"},
+    passwords.verify("flood:" + std::to_string(i), std::to_string(i), {"u", "no hash"},
                      [&](const Result<bool>& got) { order += got ? 'f' : 'x'; });
   }
   passwords.verify("other:1", "right", {"u", tables().users[0].password},
                    [&](const Result<bool>& got) { order += got.value_or(false) ? 'o' : '?'; });
   loop.run();
   EXPECT_EQ(order, "xfo" + std::string(Passwords::kMaxWaitingOfAddress, 'f'));
+}
+
+TEST_F(AccessControlTest, EqualLoginsShareOneCheckAndAreNotRefused) {
+  env::testing::TestLoop hashing;
+  options.hashing = {{&hashing}};
+  Passwords passwords(loop, options);
+  std::string answers;
+  for (int i = 0; i < 10'000; ++i) {
+    passwords.verify("balancer:1", i % 2 == 0 ? "old" : "right", {"u", tables().users[0].password},
+                     [&](const Result<bool>& got) { answers += got ? "ny"[*got ? 1 : 0] : 'x'; });
+  }
+  for (int checks = 0; checks < 2; ++checks) {
+    hashing.run();
+    loop.run();
+  }
+  EXPECT_EQ(answers, std::string(5000, 'n') + std::string(5000, 'y'));
+}
+
+TEST_F(AccessControlTest, UsersAreCheckedInParallelButTheGuessesForOneUserAreNot) {
+  const auto checks_at_once = [&](int users) {
+    env::testing::TestLoop first;
+    env::testing::TestLoop second;
+    options.hashing = {{&first}, {&second}};
+    Passwords passwords(loop, options);
+    int answers = 0;
+    for (int i = 0; i < 30; ++i) {
+      passwords.verify(std::to_string(i) + ":1", std::to_string(i), {std::to_string(i % users), "no hash"},
+                       [&](const Result<bool>&) { ++answers; });
+    }
+    first.run();
+    second.run();
+    loop.run();
+    return answers;
+  };
+  EXPECT_EQ(checks_at_once(30), 2);
+  EXPECT_EQ(checks_at_once(1), 1);
+}
+
+TEST_F(AccessControlTest, AFullQueueDoesNotTellARememberedPasswordFromAGuess) {
+  env::testing::TestLoop hashing;
+  options.hashing = {{&hashing}};
+  Passwords passwords(loop, options);
+  char answer = 0;
+  const auto verify = [&](std::string_view remote, const std::string& user, const std::string& password) {
+    answer = '-';
+    passwords.verify(remote, password, {user, tables().users[0].password},
+                     [&](const Result<bool>& got) { answer = got ? "ny"[*got ? 1 : 0] : 'x'; });
+    loop.run();
+    return answer;
+  };
+  verify("h:1", "u", "right");
+  hashing.run();
+  loop.run();
+  for (size_t i = 0; i <= Passwords::kMaxWaitingOfAddress; ++i)
+    ASSERT_EQ(verify("flood:1", "u", std::to_string(i)), '-');
+  EXPECT_EQ(verify("flood:1", "u", "guess"), 'x');
+  EXPECT_EQ(verify("flood:1", "u", "right"), 'x');
+  EXPECT_EQ(verify("flood:1", "other", "right"), 'y');
+  EXPECT_EQ(verify("h:1", "u", "right"), 'y');
 }
 
 TEST_F(AccessControlTest, ASimpleTokenLastsWhileItIsUsedAndEndsWithThePassword) {

@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "core/auth/password.h"
 #include "core/auth/signing.h"
@@ -18,15 +19,19 @@ namespace witan::api {
 class MatchedPasswords;
 class TokenUses;
 
+// A thread that hashes passwords.
+struct HashingThread {
+  env::Loop* loop = nullptr;  // must stop before the API loops are destroyed
+  // Used only on `loop`. Null: each front end hashes a password once itself.
+  std::shared_ptr<MatchedPasswords> matched{};
+};
+
 // The functions are called on any thread.
 struct AccessOptions {
   // Returns bytes for secrets. Null: they follow from `seed`, which is fit only for tests and the simulator.
   std::function<std::string(size_t bytes)> random;
   uint64_t seed = 0;
-  // Hashes passwords. Must stop before the API loops are destroyed. Null: the API's own loop does that.
-  env::Loop* hashing = nullptr;
-  // Used only on `hashing`. Null: each front end hashes a password once itself.
-  std::shared_ptr<MatchedPasswords> matched_passwords;
+  std::vector<HashingThread> hashing;  // empty: the API's own loop hashes passwords
   unsigned hash_cost = auth::kDefaultCost;
   Duration token_ttl = seconds(300);
   std::shared_ptr<const auth::Signer> jwt;  // null: logins get simple tokens

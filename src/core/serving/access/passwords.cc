@@ -1,8 +1,17 @@
 #include "core/serving/access/passwords.h"
 
+#include <algorithm>
+#include <functional>
 #include <utility>
 
 namespace witan::api {
+namespace {
+
+constexpr const char* kProvenHash = "matched";  // stands for the hash of a password that is known to be right
+
+std::string address_without_port(std::string_view remote) { return std::string(remote.substr(0, remote.rfind(':'))); }
+
+}  // namespace
 
 std::string MatchedPasswords::proof_of(std::string_view password, std::string_view hash) {
   return auth::keyed_digest(hash, password);
@@ -13,15 +22,37 @@ void MatchedPasswords::add(const std::string& proof) {
   proofs_.insert(proof);
 }
 
+bool Passwords::Lane::has_room_for(const std::string& address) const {
+  const auto queue = waiting.find(address);
+  return count < kMaxWaiting && (queue == waiting.end() || queue->second.size() < kMaxWaitingOfAddress);
+}
+
+// A waiting job of another address is not joined, because that job may wait behind a flood.
+Passwords::Job* Passwords::Lane::job_to_join(const std::string& address, const std::string& disproof) {
+  if (joined >= kMaxJoined) return nullptr;
+  if (running.disproof == disproof) return &running;
+  const auto queue = waiting.find(address);
+  if (queue == waiting.end()) return nullptr;
+  const auto equal = std::ranges::find(queue->second, disproof, &Job::disproof);
+  return equal == queue->second.end() ? nullptr : &*equal;
+}
+
+Passwords::Passwords(env::Loop& loop, const AccessOptions& options)
+    : loop_(loop), options_(options), lanes_(std::max<size_t>(options.hashing.size(), 1)) {
+  lanes_.front().thread.loop = &loop;
+  for (size_t i = 0; i < options.hashing.size(); ++i) lanes_[i].thread = options.hashing[i];
+}
+
 void Passwords::hash(std::string_view remote, std::string password, std::string salt,
                      Function<void(Result<std::string>)> done) {
   if (Result<> valid = auth::check_password(password); !valid) {
-    return loop_.post(guard_.wrap([error = valid.error(), done = std::move(done)]() mutable { done(error); }));
+    return answer_later(std::move(done), valid.error());
   }
   auto work = [password = std::move(password), salt = std::move(salt), cost = options_.hash_cost] {
     return auth::hash_password(password, salt, cost);
   };
-  enqueue(remote, {.work = std::move(work), .done = std::move(done)});
+  Lane& lane = lanes_[std::hash<std::string_view>()(remote) % lanes_.size()];
+  enqueue(lane, address_without_port(remote), {.work = std::move(work), .done = std::move(done)});
 }
 
 void Passwords::verify(std::string_view remote, std::string password, Account account,
@@ -30,62 +61,88 @@ void Passwords::verify(std::string_view remote, std::string password, Account ac
   std::string proof = MatchedPasswords::proof_of(password, account.hash);
   // All unknown users have the same proof. Without the name, a quick rejection would show that a user is unknown.
   std::string disproof = auth::keyed_digest(proof, account.user);
-  const bool is_known = verified_.contains(proof);
-  if (is_known || rejected_.contains(disproof) || !auth::check_password(password)) {
-    return loop_.post(guard_.wrap([is_known, done = std::move(done)]() mutable { done(is_known); }));
+  Done reply = [done = std::move(done)](const Result<std::string>& matched) mutable {
+    matched ? done(!matched->empty()) : done(matched.error());
+  };
+  if (rejected_.contains(disproof) || !auth::check_password(password))
+    return answer_later(std::move(reply), std::string());
+
+  const size_t user = std::hash<std::string>()(account.user);
+  Lane& lane = lanes_[user % lanes_.size()];
+  const std::string address = address_without_port(remote);
+  const size_t slot = user % lane.refused_users.size();
+  // A full queue refuses a wrong password at once. If the right password always passed, guesses would cost no bcrypt.
+  const bool has_room = lane.has_room_for(address);
+  if (has_room || !lane.refused_users[slot]) {
+    if (verified_.contains(proof)) return answer_later(std::move(reply), std::string(kProvenHash));
+    if (Job* const equal = lane.job_to_join(address, disproof)) {
+      equal->joined.push_back(std::move(reply));
+      ++lane.joined;
+      return;
+    }
   }
+  if (!has_room) lane.refused_users.set(slot);
   auto work = [password = std::move(password), hash = std::move(account.hash), proof, cost = options_.hash_cost,
-               matched = options_.matched_passwords]() -> std::string {
+               matched = lane.thread.matched]() -> std::string {
     if (matched != nullptr && matched->contains(proof)) return hash;
     if (hash.empty()) auth::hash_password(password, std::string(auth::kSaltBytes, 's'), cost);
     if (!auth::is_password(password, hash)) return "";
     if (matched != nullptr) matched->add(proof);
     return hash;
   };
-  auto answer = [done = std::move(done)](const Result<std::string>& matched) mutable {
-    matched ? done(!matched->empty()) : done(matched.error());
-  };
-  enqueue(remote, {std::move(proof), std::move(work), std::move(answer), std::move(disproof)});
+  enqueue(lane, address, {std::move(proof), std::move(work), std::move(reply), std::move(disproof)});
 }
 
-void Passwords::enqueue(std::string_view remote, Job job) {
-  const std::string address(remote.substr(0, remote.rfind(':')));
-  const auto queue = waiting_.find(address);
-  if (count_ >= kMaxWaiting || (queue != waiting_.end() && queue->second.size() >= kMaxWaitingOfAddress)) {
-    return loop_.post(guard_.wrap([done = std::move(job.done)]() mutable {
-      done(fail(Code::Exhausted, "too many passwords wait for their check; try again later"));
-    }));
+void Passwords::answer_later(Done done, Result<std::string> result) {
+  loop_.post(guard_.wrap([done = std::move(done), result = std::move(result)]() mutable { done(std::move(result)); }));
+}
+
+void Passwords::enqueue(Lane& lane, const std::string& address, Job job) {
+  if (!lane.has_room_for(address)) {
+    return answer_later(std::move(job.done),
+                        fail(Code::Exhausted, "too many passwords wait for their check; try again later"));
   }
-  waiting_[address].push_back(std::move(job));
-  ++count_;
-  begin_next();
+  lane.waiting[address].push_back(std::move(job));
+  ++lane.count;
+  begin_next(lane);
 }
 
-void Passwords::begin_next() {
-  if (running_.done || waiting_.empty()) return;
-  auto queue = waiting_.upper_bound(last_address_);
-  if (queue == waiting_.end()) queue = waiting_.begin();
-  last_address_ = queue->first;
-  running_ = std::move(queue->second.front());
-  queue->second.pop_front();
-  if (queue->second.empty()) waiting_.erase(queue);
-  --count_;
-  auto back = guard_.wrap([this](std::string hash) { finish(std::move(hash)); });
-  // Clients that start together wait with the same password, which the first of them has proven by now.
-  if (verified_.contains(running_.proof)) return loop_.post([back = std::move(back)]() mutable { back("matched"); });
-  if (rejected_.contains(running_.disproof)) return loop_.post([back = std::move(back)]() mutable { back(""); });
-  env::Loop& hashing = options_.hashing == nullptr ? loop_ : *options_.hashing;
-  hashing.post([&loop = loop_, work = std::move(running_.work), back = std::move(back)]() mutable {
-    loop.post([hash = work(), back = std::move(back)]() mutable { back(std::move(hash)); });
-  });
+void Passwords::begin_next(Lane& lane) {
+  while (!lane.running.done && !lane.waiting.empty()) {
+    auto queue = lane.waiting.upper_bound(lane.last_address);
+    if (queue == lane.waiting.end()) queue = lane.waiting.begin();
+    lane.last_address = queue->first;
+    Job job = std::move(queue->second.front());
+    queue->second.pop_front();
+    if (queue->second.empty()) lane.waiting.erase(queue);
+    --lane.count;
+    // Clients that start together wait with the same password, which the first of them has proven by now.
+    const bool is_right = verified_.contains(job.proof);
+    if (is_right || rejected_.contains(job.disproof)) {
+      answer(lane, std::move(job), is_right ? kProvenHash : "");
+      continue;
+    }
+    lane.running = std::move(job);
+    auto back = guard_.wrap([this, &lane](const std::string& hash) { finish(lane, hash); });
+    lane.thread.loop->post([&loop = loop_, work = std::move(lane.running.work), back = std::move(back)]() mutable {
+      loop.post([hash = work(), back = std::move(back)]() mutable { back(hash); });
+    });
+  }
 }
 
-void Passwords::finish(std::string hash) {
-  Job job = std::exchange(running_, {});
+void Passwords::answer(Lane& lane, Job job, const std::string& hash) {
+  lane.joined -= job.joined.size();
+  answer_later(std::move(job.done), hash);
+  for (Done& done : job.joined) answer_later(std::move(done), hash);
+}
+
+void Passwords::finish(Lane& lane, const std::string& hash) {
+  Job job = std::exchange(lane.running, {});
   if (!hash.empty() && !job.proof.empty()) verified_.add(job.proof);
   if (hash.empty() && !job.disproof.empty()) rejected_.add(job.disproof);
-  begin_next();
-  job.done(std::move(hash));
+  lane.refused_users.reset();
+  answer(lane, std::move(job), hash);
+  begin_next(lane);
 }
 
 }  // namespace witan::api
