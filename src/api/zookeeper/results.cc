@@ -89,7 +89,7 @@ EncodedReply encode_failed_write(const ReplyHeader& header, const ReplyForm& for
 // Appends the names of a block, and returns their number. Leaves out ephemeral znodes outside the client's root.
 size_t encode_block(Chain& out, store::NameList::BlockView block, OpCode op, const Root& root) {
   if (op != OpCode::GetEphemerals) {
-    // The block is copied, because the memory budget does not count shared bytes, and the reply may outlive the cache.
+    // The block is copied, so that the reply always counts as the memory of its connection.
     // A chain of its own has the exact size, so that the bytes are copied only once.
     out.append(Chain(block.bytes));
     return block.count;
