@@ -34,6 +34,8 @@ std::optional<Part> Part::parse(std::string_view json) {
   return part;
 }
 
-DnsPart Part::view() const { return {&catalog, !datacenter.empty(), false, datacenter, query.service, query.ttl}; }
+DnsPart Part::view() const {
+  return {&catalog, !datacenter.empty(), false, datacenter, query.service, query.ttl, &records};
+}
 
 }  // namespace witan::dns

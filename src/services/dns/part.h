@@ -30,6 +30,7 @@ struct Part {
   std::string version;
   std::string datacenter;
   QueryResult query;
+  mutable DnsRecordsByZone records{};  // built at the first lookup
 };
 
 }  // namespace witan::dns

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "foundation/base/check.h"
+
 namespace witan::dns {
 namespace {
 
@@ -93,8 +95,13 @@ class DnsResolver::Lookup {
     const DnsPart found = part(need);
     if (found.catalog == nullptr) return nullptr;
     if (need.is_plain()) return zone.service(*found.catalog, need.name);
-    const uint32_t ttl_s = zone.ttl_s(found.service.empty() ? need.name : found.service, found.ttl);
-    return &services_.emplace_back(zone.service_in_part(*found.catalog, found.datacenter, ttl_s));
+    CHECK(found.records != nullptr);
+    const auto [slot, is_new] = found.records->try_emplace(zone.name().bytes);
+    if (is_new) {
+      const uint32_t ttl_s = zone.ttl_s(found.service.empty() ? need.name : found.service, found.ttl);
+      slot->second = zone.service_in_part(*found.catalog, found.datacenter, ttl_s);
+    }
+    return &slot->second;
   }
 
   // A datacenter that cannot be looked up counts as unknown, because most such names are mistakes.
@@ -225,7 +232,6 @@ class DnsResolver::Lookup {
   size_t max_answers_;
   bool shortened_ = false;
   bool unknown_ = false;                         // the source lacks a part
-  std::list<DnsService> services_;               // of the parts that the zone does not cache
   DnsName owner_;                                // the target of the last CNAME; empty: the name of the question
   std::vector<std::vector<std::string>> chain_;  // the labels of the names in the chain of CNAMEs
 };

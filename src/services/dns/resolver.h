@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <list>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -26,6 +27,9 @@ struct DnsNeed {
   }
 };
 
+// The encoded records of a part, by the bytes of the zone's name. One resolver fills and uses them.
+using DnsRecordsByZone = std::map<std::string, DnsService>;
+
 // The default means that the part is not known.
 struct DnsPart {
   // Contains the part. Unless the need is plain, the catalog has nothing else.
@@ -36,6 +40,7 @@ struct DnsPart {
   std::string_view datacenter;
   std::string_view service;
   std::optional<Duration> ttl;
+  DnsRecordsByZone* records = nullptr;  // required with the catalog of a need that is not plain
 };
 using DnsSource = Function<DnsPart(const DnsNeed&)>;
 
