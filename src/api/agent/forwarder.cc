@@ -10,6 +10,7 @@
 
 #include "api/agent/guarded_answers.h"
 #include "api/consul/federation/forwarding.h"
+#include "api/consul/link/protocol.h"
 #include "api/consul/queries.h"
 #include "foundation/base/check.h"
 #include "foundation/base/crc32c.h"
@@ -21,10 +22,12 @@
 namespace witan::agent {
 namespace {
 
-using api::consul::QueryOptions;
+using api::consul::kReferenceHeader, api::consul::kRightsHeader, api::consul::QueryOptions;
 
 // A stale read waits this long for a member that seems to be alive, before it gets the last known answer.
 constexpr Duration kStalePatience = seconds(1);
+// A reference waits this long for its body, which is lost if the caller with the body has just left.
+constexpr Duration kBodyPatience = milliseconds(500);
 constexpr Duration kLongestSnapshot = seconds(600);
 
 // Equal for requests with equal answers.
@@ -81,7 +84,8 @@ std::string guarded_header(size_t kept) { return kept == 0 ? "" : fmt::format("X
 }  // namespace
 
 struct Forwarder::Exchange {
-  Exchange(env::Loop& loop, api::HttpServer& from, api::HttpKey of) : server(from), key(of), timer(loop) {}
+  Exchange(env::Loop& loop, api::HttpServer& from, api::HttpKey of)
+      : server(from), key(of), timer(loop), body_timer(loop) {}
 
   api::HttpServer& server;
   const api::HttpKey key;
@@ -105,15 +109,20 @@ struct Forwarder::Exchange {
   Duration oldest_usable{};
   std::unique_ptr<env::Operation> request;
   env::Timer timer;  // gives the last known answer, or withdraws a write
+  bool accepts_reference = true;
+  std::unique_ptr<wire::Http1Answer> reference;  // an answer that waits for its body
+  env::Timer body_timer;
+  api::consul::EncodedPtr shared_body;  // replaces the body of the member's answer; may be null
 };
 
 Forwarder::Forwarder(env::Loop& loop, const Parts& parts, const discovery::Options& options)
     : loop_(loop), link_(parts.link), answers_(parts.answers), access_(parts.access), guarded_(parts.guarded),
-      options_(options) {}
+      options_(options), bodies_(loop, options.memory) {}
 
 Forwarder::~Forwarder() = default;
 
-// Answers are not compressed, so that all clients share one last answer.
+// Clients get plain answers, so that all clients share one last answer. The member is asked to compress only the
+// answers that it caches.
 void Forwarder::forward(api::HttpServer& server, api::HttpKey key, const wire::Http1Request& http,
                         const api::consul::Routed& routed) {
   Exchange& exchange = *(exchanges_[key.connection] = std::make_unique<Exchange>(loop_, server, key));
@@ -145,7 +154,8 @@ void Forwarder::forward(api::HttpServer& server, api::HttpKey key, const wire::H
   if (blocks) {
     exchange.target = std::move(sent);
   } else {
-    exchange.bytes = link_.encode(exchange.reads ? "GET" : http.method, sent, http.body, exchange.token);
+    exchange.bytes = link_.encode(exchange.reads ? "GET" : http.method, sent, http.body, exchange.token,
+                                  routed.route->scope != nullptr ? api::consul::kAcceptGzip : "");
   }
   start(exchange);
 }
@@ -162,7 +172,7 @@ std::string Forwarder::ask_for_guard(Exchange& exchange, const api::consul::Requ
   exchange.guarded_service = request.argument;
   exchange.pretty = request.format.pretty;
   guarded_.on_request(exchange.answer_key, exchange.wait_until);
-  std::string parameters(api::consul::kGuardFacts);
+  std::string parameters = fmt::format("{}={}", api::consul::kGuardFacts, api::consul::kRightsInHeader);
   const GuardedLists::List* const list = guarded_.find(exchange.answer_key);
   // Without a member the client waits as usual, so that it does not spin on the last answer.
   if (list != nullptr && !link_.is_down()) {
@@ -175,18 +185,19 @@ std::string Forwarder::ask_for_guard(Exchange& exchange, const api::consul::Requ
   return query == std::string::npos ? target + '?' + parameters : target.insert(query + 1, parameters + '&');
 }
 
-std::string Forwarder::apply_guard(const Exchange& exchange, wire::Http1Answer& answer) {
+std::string Forwarder::apply_guard(const Exchange& exchange, wire::Http1Answer& answer, Blob& body) {
   if (exchange.guarded_service.empty() || answer.status != 200) return {};
-  const auto guarded = guard_http_list(guarded_, {exchange.answer_key, exchange.guarded_service, answer.body});
+  const auto guarded =
+      guard_http_list(guarded_, {exchange.answer_key, exchange.guarded_service, body, answer.header(kRightsHeader)});
   if (!guarded) {
     // The member knows no guards. The end of an earlier guard must not cut all further waits short.
     guarded_.forget(exchange.answer_key);
     return {};
   }
   size_t depth = 0;
-  answer.body = exchange.pretty ? wire::indent_json(guarded->json, depth) + '\n' : guarded->json;
+  body = Blob(exchange.pretty ? wire::indent_json(guarded->json, depth) + '\n' : guarded->json);
   if (GuardedLists::List* const list = guarded_.find(exchange.answer_key)) {
-    const int64_t shown = list->indexes.on_answer(index_of(answer), crc32c(answer.body));
+    const int64_t shown = list->indexes.on_answer(index_of(answer), crc32c(body.view()));
     for (auto& [name, value] : answer.headers) {
       if (absl::AsciiStrToLower(name) == "x-consul-index") value = std::to_string(shown);
     }
@@ -197,6 +208,9 @@ std::string Forwarder::apply_guard(const Exchange& exchange, wire::Http1Answer& 
 // An answer is kept together with the rights of its token, so these rights are fetched first.
 void Forwarder::start(Exchange& exchange) {
   exchange.request.reset();
+  exchange.reference.reset();
+  exchange.body_timer.cancel();
+  exchange.shared_body.reset();
   if (!exchange.keeps_answer) return send(exchange);
   access_.before_read(exchange.token, [this, key = exchange.key] {
     Exchange* const waiting = find(key);
@@ -222,12 +236,16 @@ void Forwarder::send(Exchange& exchange) {
     if (exchange.target.empty()) return exchange.bytes;
     const Duration rest = exchange.primes_guard ? Duration::zero() : exchange.wait_until - loop_.now();
     const Duration left = std::max<Duration>(rest, milliseconds(1));
+    std::string headers(api::consul::kAcceptGzip);
+    if (exchange.accepts_reference && !exchange.primes_guard) {
+      headers.append(api::consul::kAcceptReferenceHeader).append(": true\r\n");
+    }
     std::string target = exchange.target;
     return link_.encode("GET", target.insert(target.find('?') + 1, fmt::format("wait={}ns&", left.count())), {},
-                        exchange.token);
+                        exchange.token, headers);
   };
   exchange.request =
-      link_.send(std::move(request), [this, &exchange](auto answer) { on_answer(exchange, std::move(answer)); });
+      link_.send(std::move(request), [this, &exchange](auto answer) { on_received(exchange, std::move(answer)); });
 }
 
 // A blocked query gets an answer that it knows already only at the end of its wait, so that its client does not spin.
@@ -249,6 +267,48 @@ const LastAnswer* Forwarder::usable_answer(const Exchange& exchange) {
   return milliseconds(loop_.wall().ms - known->confirmed.ms) <= exchange.oldest_usable ? known : nullptr;
 }
 
+void Forwarder::on_received(Exchange& exchange, Result<wire::Http1Answer> answer) {
+  if (!answer || !is_compressed(*answer)) return on_answer(exchange, std::move(answer));
+  const std::string referenced(answer->header(kReferenceHeader));
+  if (!referenced.empty() && exchange.accepts_reference && !exchange.target.empty()) {
+    exchange.shared_body = bodies_.find(referenced);
+    if (!exchange.shared_body) return await_body(exchange, std::move(*answer));
+    return on_answer(exchange, std::move(answer));
+  }
+  const Blob compressed(std::exchange(answer->body, {}));
+  const std::string digest = api::consul::body_digest({&compressed, 1});
+  const Result<api::consul::EncodedPtr> body = bodies_.add(digest, compressed);
+  if (!body) return on_answer(exchange, body.error());
+  exchange.shared_body = *body;
+  on_answer(exchange, std::move(answer));
+  resolve_references(digest, *body);
+}
+
+// The repeated request does not wait, because a change of rights or of the members ends a wait without a new index.
+void Forwarder::await_body(Exchange& exchange, wire::Http1Answer reference) {
+  exchange.reference = std::make_unique<wire::Http1Answer>(std::move(reference));
+  awaiting_body_.insert(exchange.key.connection);
+  exchange.body_timer.start(kBodyPatience, [this, &exchange] {
+    exchange.accepts_reference = false;
+    exchange.wait_until = loop_.now();
+    start(exchange);
+  });
+}
+
+void Forwarder::resolve_references(const std::string& digest, const api::consul::EncodedPtr& body) {
+  for (const uint32_t connection : std::exchange(awaiting_body_, {})) {
+    const auto found = exchanges_.find(connection);
+    if (found == exchanges_.end() || !found->second->reference) continue;
+    Exchange& exchange = *found->second;
+    if (exchange.reference->header(kReferenceHeader) == digest) {
+      exchange.shared_body = body;
+      on_answer(exchange, std::move(*exchange.reference));
+    } else {
+      awaiting_body_.insert(connection);
+    }
+  }
+}
+
 void Forwarder::on_answer(Exchange& exchange, Result<wire::Http1Answer> answer) {
   if (!answer) {
     if (const LastAnswer* const known = usable_answer(exchange)) return give_last_answer(exchange, *known);
@@ -264,15 +324,17 @@ void Forwarder::on_answer(Exchange& exchange, Result<wire::Http1Answer> answer) 
   const int64_t index = index_of(*answer);
   const bool ends_early = index == exchange.options.index.value && exchange.wait_until > loop_.now();
   if (ends_early && answer->header("connection") == "close") return start(exchange);
-  const std::string guard_header = apply_guard(exchange, *answer);
+  Blob body = exchange.shared_body ? exchange.shared_body->pieces.front() : Blob(std::exchange(answer->body, {}));
+  const std::string guard_header = apply_guard(exchange, *answer, body);
   if (exchange.primes_guard && answer->status == 200) {
     exchange.primes_guard = false;
     return start(exchange);
   }
-  const Blob body(std::exchange(answer->body, {}));
   if (wire::is_final_refusal(*answer)) on_refusal(exchange, body);
   if (answer->status == 200 || answer->status == 404) keep(exchange, *answer, body);
-  finish(exchange, answer->status, api::consul::passed_headers(*answer) + guard_header, body);
+  const std::string headers =
+      api::consul::passed_headers(*answer, {"Content-Encoding", kReferenceHeader, kRightsHeader});
+  finish(exchange, answer->status, headers + guard_header, body);
 }
 
 void Forwarder::on_refusal(const Exchange& exchange, std::string_view reason) {
@@ -321,12 +383,16 @@ void Forwarder::give_last_answer(Exchange& exchange, const LastAnswer& answer) {
   finish(exchange, answer.status, std::move(headers), answer.body);
 }
 
-// The answer counts as memory until the client has read it.
+// The answer counts as memory until the client has read it. A shared body counts once.
 void Forwarder::finish(Exchange& exchange, unsigned status, std::string headers, Blob body) {
-  const auto encoded = std::make_shared<api::consul::Encoded>(options_.memory);
-  encoded->status = status;
-  encoded->memory.resize(body.size());
-  encoded->pieces.push_back(std::move(body));
+  api::consul::EncodedPtr encoded = exchange.shared_body;
+  if (!encoded || encoded->status != status || encoded->pieces.front().data() != body.data()) {
+    auto own = std::make_shared<api::consul::Encoded>(options_.memory);
+    own->status = status;
+    own->memory.resize(body.size());
+    own->pieces.push_back(std::move(body));
+    encoded = std::move(own);
+  }
   // The entry is removed first, because the sending can start the next request of the connection.
   const auto owned = exchanges_.extract(exchange.key.connection);
   CHECK(!owned.empty(), "a request is answered twice");

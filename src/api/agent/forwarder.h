@@ -3,16 +3,22 @@
 // A stale or cached read gets its last known answer if no member answers. The last answers of KV entries, sessions,
 // events and prepared queries are kept only for such reads, because they reach the disk; those of the catalog are kept
 // for all reads.
+//
+// Each caller has a request of its own at the member, which judges its token. If one change answers several of these
+// requests with the same large body, the member sends the body once, and references to it (shared_bodies.h).
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
+#include <string>
 
 #include "api/agent/access.h"
 #include "api/agent/guarded_lists.h"
 #include "api/agent/last_answers.h"
 #include "api/agent/link.h"
+#include "api/agent/shared_bodies.h"
 #include "api/consul/router.h"
 
 namespace witan::agent {
@@ -47,12 +53,18 @@ class Forwarder {
   // guard's time ends. Otherwise returns `target`.
   std::string ask_for_guard(Exchange& exchange, const api::consul::Request& request, std::string target);
   // Replaces the list and the index of a member's answer. Returns the further header for the client.
-  std::string apply_guard(const Exchange& exchange, wire::Http1Answer& answer);
+  std::string apply_guard(const Exchange& exchange, wire::Http1Answer& answer, Blob& body);
   // Sends the request, or sends it again with the rest of its wait.
   void start(Exchange& exchange);
   void send(Exchange& exchange);
   // Gives a stale read its last answer: at once if the link is down, or else when the member is late.
   void await_last_answer(Exchange& exchange);
+  // Expands a compressed answer or resolves a reference, before on_answer().
+  void on_received(Exchange& exchange, Result<wire::Http1Answer> answer);
+  // Holds a reference that has overtaken its body. Repeats the request if the body does not follow.
+  void await_body(Exchange& exchange, wire::Http1Answer reference);
+  // Answers the exchanges that hold a reference to this body.
+  void resolve_references(const std::string& digest, const api::consul::EncodedPtr& body);
   void on_answer(Exchange& exchange, Result<wire::Http1Answer> answer);
   // Drops the last answer after a final refusal, and has the rights of the token fetched again.
   void on_refusal(const Exchange& exchange, std::string_view reason);
@@ -70,6 +82,8 @@ class Forwarder {
   Access& access_;
   GuardedLists& guarded_;
   const discovery::Options& options_;
+  SharedBodies bodies_;
+  std::set<uint32_t> awaiting_body_;  // connections; resolve_references() drops those that no longer hold a reference
   std::map<uint32_t, std::unique_ptr<Exchange>> exchanges_;  // by connection
   uint64_t last_answers_given_ = 0;
 };

@@ -20,7 +20,7 @@ std::string joined_rows(const ListRows& rows) {
 std::optional<GuardedAnswer> guard_http_list(GuardedLists& lists, const ListAnswer& answer) {
   const wire::JsonDocument document(answer.json);
   std::vector<wire::Json> items = document.root().items();
-  const auto facts = items.empty() ? std::nullopt : api::consul::GuardFacts::read(items.back());
+  const auto facts = items.empty() ? std::nullopt : api::consul::GuardFacts::read(items.back(), answer.rights_header);
   if (!facts) return {};
   items.pop_back();
   ListRows rows;
@@ -41,7 +41,7 @@ std::optional<GuardedAnswer> guard_http_list(GuardedLists& lists, const ListAnsw
 std::optional<GuardedAnswer> guard_dns_part(GuardedLists& lists, const ListAnswer& answer) {
   const wire::JsonDocument document(answer.json);
   const wire::Json in = document.root();
-  const auto facts = api::consul::GuardFacts::read(in);
+  const auto facts = api::consul::GuardFacts::read(in, answer.rights_header);
   if (!facts) return {};
   ListRows rows;
   ListRow* last = nullptr;

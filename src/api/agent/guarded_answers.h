@@ -19,6 +19,7 @@ struct ListAnswer {
   const std::string& key;
   std::string_view service;
   std::string_view json;
+  std::string_view rights_header{};  // the value of api::consul::kRightsHeader
 };
 
 // Both functions return none for an answer without the facts, or one that is unreadable.

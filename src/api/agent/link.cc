@@ -111,9 +111,10 @@ Link::Link(env::Loop& loop, env::Network& network, Options options, Task on_doub
 
 Link::~Link() = default;
 
-Blob Link::encode(std::string_view method, std::string_view target, std::string_view body,
-                  std::string_view token) const {
+Blob Link::encode(std::string_view method, std::string_view target, std::string_view body, std::string_view token,
+                  std::string_view more_headers) const {
   std::string headers = headers_ + api::consul::token_header(token);
+  headers += more_headers;
   if (const std::string own = options_.guest_token ? options_.guest_token() : ""; !own.empty()) {
     headers += fmt::format("{}: {}\r\n", api::consul::kAgentTokenHeader, wire::url_encode(own));
   }

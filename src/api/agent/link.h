@@ -51,9 +51,9 @@ class Link {
   Link(env::Loop& loop, env::Network& network, Options options, Task on_doubt, Logger log);
   ~Link();
 
-  // Returns the bytes of a request of this agent.
-  Blob encode(std::string_view method, std::string_view target, std::string_view body = {},
-              std::string_view token = {}) const;
+  // Returns the bytes of a request of this agent. `more_headers` are lines, each with "\r\n".
+  Blob encode(std::string_view method, std::string_view target, std::string_view body = {}, std::string_view token = {},
+              std::string_view more_headers = {}) const;
   // `done` runs after this call has returned.
   [[nodiscard]] std::unique_ptr<env::Operation> send(Request request, Done done);
   // Sends a report to the present member if it has a leader, or else to the next member, which replaces the present

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "api/agent/guarded_answers.h"
+#include "api/agent/shared_bodies.h"
 #include "api/consul/link/protocol.h"
 #include "foundation/base/check.h"
 #include "foundation/wire/consul_failover.h"
@@ -23,11 +24,16 @@ constexpr Duration kWaitWithoutPart = seconds(4);
 constexpr size_t kMaxParts = 512;
 constexpr size_t kMaxPartBytes = size_t{2} << 20;
 
+Result<wire::Http1Answer> with_plain_body(Result<wire::Http1Answer> answer, const env::MemoryBudget& memory) {
+  if (answer && is_compressed(*answer)) answer->body = TRY(expand_body(answer->body, memory));
+  return answer;
+}
+
 }  // namespace
 
 Lookups::Lookups(env::Loop& loop, const Parts& parts, const discovery::Options& options, Rng rng)
     : loop_(loop), link_(parts.link), answers_(parts.answers), access_(parts.access), guarded_(parts.guarded),
-      resolver_(options, rng) {}
+      memory_(options.memory), resolver_(options, rng) {}
 
 std::string Lookups::answer(std::string_view message, dns::DnsTransport transport, Function<Deferred()> defer) {
   Query query{std::string(message), transport};
@@ -85,12 +91,16 @@ void Lookups::send(const std::string& name, Fetch& fetch) {
       // The guard needs a whole answer for its first list, and when its time has ended.
       const GuardedLists::List* const list = guarded_.find(name);
       if (list == nullptr || list->usable.empty() || loop_.now() >= list->guard.next_end()) since.clear();
-      since += fmt::format("&{}", api::consul::kGuardFacts);
+      since += fmt::format("&{}={}", api::consul::kGuardFacts, api::consul::kRightsInHeader);
     }
-    return link_.encode("GET", fmt::format("{}?{}&since={}", api::consul::kExtractPath, name, since), {}, fetch.token);
+    // A member would compress the result of a prepared query for each lookup.
+    const std::string_view headers = name.starts_with("query=") ? "" : api::consul::kAcceptGzip;
+    return link_.encode("GET", fmt::format("{}?{}&since={}", api::consul::kExtractPath, name, since), {}, fetch.token,
+                        headers);
   };
-  fetch.request = link_.send({.bytes = bytes, .repeatable = true, .needs_leader = false, .patience = seconds(1)},
-                             [this, name](auto answer) { on_fetched(name, std::move(answer)); });
+  fetch.request =
+      link_.send({.bytes = bytes, .repeatable = true, .needs_leader = false, .patience = seconds(1)},
+                 [this, name](auto answer) { on_fetched(name, with_plain_body(std::move(answer), memory_)); });
 }
 
 std::string Lookups::guarded_service(const std::string& name) const {
@@ -117,7 +127,8 @@ void Lookups::on_fetched(const std::string& name, Result<wire::Http1Answer> answ
     return resume(name, std::move(fetch.queries));
   }
   if (const std::string service = guarded_service(name); !service.empty() && answer && answer->status == 200) {
-    std::optional<GuardedAnswer> guarded = guard_dns_part(guarded_, {name, service, answer->body});
+    std::optional<GuardedAnswer> guarded =
+        guard_dns_part(guarded_, {name, service, answer->body, answer->header(api::consul::kRightsHeader)});
     if (guarded) answer->body = std::move(guarded->json);
   }
   // The rights or the token may have changed during the request.

@@ -91,6 +91,7 @@ class Lookups final : public dns::Answerer {
   LastAnswers& answers_;
   Access& access_;
   GuardedLists& guarded_;
+  const env::MemoryBudget memory_;
   dns::DnsResolver resolver_;
   std::map<std::string, Part> parts_;  // the recently used ones, parsed
   size_t part_bytes_ = 0;

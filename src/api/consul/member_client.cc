@@ -14,6 +14,9 @@ namespace {
 
 constexpr Duration kConnectTimeout = seconds(2);
 constexpr size_t kMaxIdleConnections = 32;
+// One change answers all blocked queries, and their clients ask again at once. So further connections stay for this
+// time, which saves the member a handshake for each query.
+constexpr Duration kLongestSurplus = seconds(2);
 // Half of the time after which a member closes an idle connection, so that no request crosses that end.
 constexpr Duration kLongestIdle = seconds(60);
 
@@ -149,8 +152,18 @@ void MemberClient::aim_at(env::Address target) {
 }
 
 void MemberClient::keep(std::unique_ptr<http::Connection> connection) {
-  if (idle_.size() == kMaxIdleConnections) return discard(std::move(connection));
   idle_.push_back({std::move(connection), loop_.now()});
+  if (idle_.size() == kMaxIdleConnections + 1) trim_idle();
+}
+
+void MemberClient::trim_idle() {
+  size_t closed = 0;
+  for (; idle_.size() - closed > kMaxIdleConnections && loop_.now() - idle_[closed].since >= kLongestSurplus;
+       ++closed) {
+    discard(std::move(idle_[closed].connection));
+  }
+  idle_.erase(idle_.begin(), idle_.begin() + static_cast<ptrdiff_t>(closed));
+  if (idle_.size() > kMaxIdleConnections) trim_timer_.start(kLongestSurplus, [this] { trim_idle(); });
 }
 
 void MemberClient::discard(std::unique_ptr<http::Connection> connection) {

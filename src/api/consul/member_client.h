@@ -16,6 +16,7 @@
 #include "foundation/env/memory_budget.h"
 #include "foundation/env/network.h"
 #include "foundation/env/operation.h"
+#include "foundation/env/timer.h"
 #include "foundation/http/exchange.h"
 #include "foundation/wire/consul_refusal.h"
 
@@ -40,6 +41,7 @@ inline constexpr std::string_view kAgentTokenHeader = "x-witan-agent-token";
 // The datacenters that have forwarded a request, separated by commas.
 inline constexpr std::string_view kViaHeader = "x-witan-via";
 using wire::kNotAppliedHeader;
+inline constexpr std::string_view kAcceptGzip = "Accept-Encoding: gzip\r\n";
 
 // Returns the bytes of a request. `headers` are lines, each with "\r\n".
 std::string member_request(std::string_view method, std::string_view target, std::string_view headers = {},
@@ -91,8 +93,10 @@ class MemberClient {
   std::unique_ptr<http::Connection> take_idle();
   // Changes target_, and closes the idle connections to the former target.
   void aim_at(env::Address target);
-  // Makes the connection idle, unless too many are.
+  // Makes the connection idle. Surplus connections are closed soon afterwards.
   void keep(std::unique_ptr<http::Connection> connection);
+  // Closes the oldest idle connections above the limit, or waits until they are old enough.
+  void trim_idle();
   // Closes the connection in the next turn. Accepts null.
   void discard(std::unique_ptr<http::Connection> connection);
 
@@ -103,6 +107,7 @@ class MemberClient {
   const env::MemoryBudget memory_;
   std::vector<Idle> idle_;                                    // the last one was used last
   std::vector<std::unique_ptr<http::Connection>> discarded_;  // destroyed in the next turn, outside of their callbacks
+  env::Timer trim_timer_{loop_};
   Guard guard_;
 };
 

@@ -1,9 +1,13 @@
 #include "api/consul/queries.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 #include <vector>
 
+#include "api/consul/acl/visibility.h"
+#include "api/consul/link/guard_facts.h"
+#include "api/consul/link/protocol.h"
 #include "foundation/base/planted.h"
 
 namespace witan::api::consul {
@@ -14,20 +18,36 @@ constexpr Duration kLongestWait = seconds(600);
 constexpr size_t kRowsInTurn = 4096;
 constexpr size_t kMaxCachedQueries = 4096;
 constexpr size_t kMaxCachedBytes = size_t{128} << 20;
+constexpr size_t kRowsOfRequest = 64;  // the cost of a request beside its rows
+// One slice of a delivery takes about a millisecond with TLS. A write costs as much as kBytesOfWrite further bytes.
+constexpr size_t kDeliveredInSlice = size_t{512} << 10;
+constexpr size_t kBytesOfWrite = size_t{8} << 10;
+// The sizes of a body for which an agent gets references. The Encoder has compressed every body above the first size.
+// The second size bounds the time for the digest.
+constexpr size_t kMinReferencedBytes = size_t{2} << 10;
+constexpr size_t kMaxReferencedBytes = size_t{2} << 20;
 
 // Equal for requests with equal answers. Each part has its length, so that different requests have different texts.
-std::string text_of(const Request& request) {
+std::string text_of(const Request& request, const std::string& visibility) {
   std::string text = {request.format.gzip ? 'z' : '-', request.format.pretty ? 'p' : '-'};
   const auto add = [&](const std::string& part) { text.append(std::to_string(part.size())).append(":").append(part); };
   add(request.target.path);
   add(request.caller.address);
   add(request.caller.agent);
-  if (request.clearance.enforced()) add(request.clearance.digest());
+  add(visibility);
   for (const auto& [name, value] : request.target.parameters) {
     add(name);
     add(value);
   }
   return text;
+}
+
+// Returns the answer without its body, for an agent that gets the body on another connection.
+EncodedPtr reference_to(const Encoded& whole, const env::MemoryBudget& memory) {
+  auto reference = std::make_shared<Encoded>(memory);
+  reference->content_type = whole.content_type;
+  reference->headers = fmt::format("{}{}: {}\r\n", whole.headers, kReferenceHeader, body_digest(whole.pieces));
+  return reference;
 }
 
 Result<Duration> duration_parameter(std::string_view text, std::string_view message) {
@@ -61,6 +81,21 @@ Result<QueryOptions> parse_query_options(const wire::Target& target) {
   return options;
 }
 
+// A request that was judged, and waits for the bytes of its answer.
+struct Queries::Recipient {
+  HttpKey key;
+  uint64_t agent_id = 0;
+  auth::RightsPtr rights;
+};
+
+struct Queries::Delivery {
+  std::vector<Recipient> recipients;  // sorted by agent
+  EncodedPtr whole;
+  EncodedPtr reference;        // null until it is needed
+  size_t next = 0;             // in `recipients`
+  uint64_t last_agent_id = 0;  // of the last recipient that was still there
+};
+
 struct Queries::Query {
   ~Query() {
     forget_answer();
@@ -76,11 +111,12 @@ struct Queries::Query {
   const uint32_t id;
   const decltype(by_text_)::iterator text;
   const Route& route;
-  const Request request;
+  Request request;  // the clearance is that of the caller who has caused the last encoding
+  const std::string visibility;
   Scope scope;
-  std::set<uint32_t> blocked;                      // connections that wait for a change
-  EncodedPtr answer;                               // null: not encoded, or the data has changed since
-  std::shared_ptr<std::vector<HttpKey>> encoding;  // the requests that wait for the encoding of the current data
+  std::set<uint32_t> blocked;                        // connections that wait for a change
+  EncodedPtr answer;                                 // null: not encoded, or the data has changed since
+  std::shared_ptr<std::vector<Recipient>> encoding;  // they wait for the encoding of the current data
   bool in_cache = false;
 };
 
@@ -92,6 +128,8 @@ struct Queries::Waiter {
   QueryOptions options;  // `wait` is zero after a timeout; answer() replaces `index` by the index of the answer
   std::shared_ptr<Query> query;
   Credentials credentials;
+  Clearance clearance;
+  uint64_t agent_id = 0;
   std::unique_ptr<WatcherShare> share;  // null unless the watchers of the caller are limited
   env::Timer timeout;
   bool cache_hit = false;
@@ -121,6 +159,8 @@ Result<> Queries::serve(HttpKey key, const Route& route, Request request) {
     }
   }
   request.author = {};
+  waiter->clearance = request.clearance;
+  waiter->agent_id = request.agent_id;
   waiter->query = TRY(share(route, std::move(request)));
   start(*(waiters_[key.connection] = std::move(waiter)));
   return {};
@@ -129,14 +169,15 @@ Result<> Queries::serve(HttpKey key, const Route& route, Request request) {
 Result<std::shared_ptr<Queries::Query>> Queries::share(const Route& route, Request request) {
   std::erase_if(request.target.parameters,
                 [](const auto& parameter) { return is_query_option(parameter.first) || parameter.first == "dc"; });
-  std::string text = text_of(request);
+  std::string visibility = visibility_of(request, request.clearance, live_.view());
+  std::string text = text_of(request, visibility);
   if (const auto known = by_text_.find(text); known != by_text_.end()) return known->second.lock();
   TRY(discovery::Filter::parse(request.target.get("filter")));
   request.target.parameters.shrink_to_fit();
   do ++last_id_;
   while (by_id_.contains(last_id_));
   const auto slot = by_text_.try_emplace(std::move(text)).first;
-  auto query = std::make_shared<Query>(*this, last_id_, slot, route, std::move(request));
+  auto query = std::make_shared<Query>(*this, last_id_, slot, route, std::move(request), std::move(visibility));
   query->scope = route.scope(query->request, live_.view());
   slot->second = by_id_[last_id_] = query;
   by_topic_.insert(query->scope.topics, last_id_);
@@ -169,10 +210,18 @@ void Queries::try_out(uint32_t connection) {
   gate_.try_out(waiter.query->route, request, http_.remote(waiter.key));
 }
 
-// After Changed, the waiter has another query and is not blocked. After Refused, the waiter is destroyed.
+void Queries::regroup(Waiter& waiter) {
+  const Query& query = *waiter.query;
+  if (visibility_of(query.request, waiter.clearance, live_.view()) == query.visibility) return;
+  Request request = query.request;
+  request.clearance = waiter.clearance;
+  waiter.query = share(query.route, std::move(request)).value();
+}
+
+// After Changed, the waiter is not blocked. After Refused, the waiter is destroyed.
 Queries::Review Queries::review(Waiter& waiter) {
   const std::shared_ptr<Query> query = waiter.query;
-  if (!gate_.enforces() && !query->request.clearance.enforced()) return Review::Same;
+  if (!gate_.enforces() && !waiter.clearance.enforced()) return Review::Same;
   const HttpKey key = waiter.key;
   Result<Clearance> clearance = gate_.clear(query->route, query->request, waiter.credentials);
   if (!clearance) {
@@ -181,11 +230,10 @@ Queries::Review Queries::review(Waiter& waiter) {
     encoder_.encode(clearance.error(), {}, [this, key](const EncodedPtr& error) { send(http_, key, error); });
     return Review::Refused;
   }
-  if (clearance->sees_the_same(query->request.clearance)) return Review::Same;
-  Request request = query->request;
-  request.clearance = std::move(*clearance);
+  if (clearance->sees_the_same(waiter.clearance)) return Review::Same;
+  waiter.clearance = std::move(*clearance);
   query->blocked.erase(key.connection);
-  waiter.query = share(query->route, std::move(request)).value();
+  regroup(waiter);
   return Review::Changed;
 }
 
@@ -289,52 +337,69 @@ void Queries::on_topics(const std::set<std::string>& changed) {
     ids.insert(found.begin(), found.end());
     found.clear();
   }
-  for (const uint32_t id : ids) wake(id, true);
+  wake(ids, true);
 }
 
 void Queries::on_replaced() {
-  for (const auto& [id, weak] : std::map(by_id_)) {
+  std::set<uint32_t> ids;
+  for (const auto& [id, weak] : by_id_) {
     const std::shared_ptr<Query> query = weak.lock();
     if (!query) continue;
     by_topic_.erase(query->scope.topics, id);
     query->scope = query->route.scope(query->request, live_.view());  // the root of the KV entries may differ
     by_topic_.insert(query->scope.topics, id);
-    wake(id, false);
+    ids.insert(id);
+  }
+  wake(ids, false);
+}
+
+// All answers are dropped first, because a released waiter may move to another one of these queries.
+void Queries::wake(const std::set<uint32_t>& ids, bool certainly_changed) {
+  std::vector<std::shared_ptr<Query>> queries;
+  queries.reserve(ids.size());
+  for (const uint32_t id : ids) {
+    Query& query = *queries.emplace_back(by_id_.at(id).lock());
+    query.forget_answer();
+    query.encoding = nullptr;
+  }
+  for (const std::shared_ptr<Query>& query : queries) {
+    const Route& route = query->route;
+    release(*query, certainly_changed && query->scope.entry.empty() && route.hash == nullptr && route.index == nullptr);
   }
 }
 
-void Queries::wake(uint32_t id, bool certainly_changed) {
-  const auto it = by_id_.find(id);
-  if (it == by_id_.end()) return;  // the answer to another query has pushed it out of the cache
-  const std::shared_ptr<Query> query = it->second.lock();
-  query->forget_answer();
-  query->encoding = nullptr;
-  const bool all =
-      certainly_changed && query->scope.entry.empty() && query->route.hash == nullptr && query->route.index == nullptr;
-  release(*query, all);
-}
-
+// The encodings start at the end, so that a short answer, too, has all its recipients in one delivery.
 void Queries::release(Query& query, bool all) {
+  std::vector<std::shared_ptr<Query>> unencoded;
   for (const uint32_t connection : std::exchange(query.blocked, {})) {
     Waiter& waiter = *waiters_.at(connection);
     const store::Revision index = waiter.options.index;
     const bool blocks = !all && (!has_news(query, index) || start_recall(query, index));
     if (blocks) {
       query.blocked.insert(connection);
-    } else {
-      answer(waiter, true);
+      continue;
     }
+    std::shared_ptr<Query> needed = enlist(waiter, true);
+    if (needed) unencoded.push_back(std::move(needed));
   }
+  for (const std::shared_ptr<Query>& needed : unencoded) encode(needed);
 }
 
 void Queries::answer(Waiter& waiter, bool news) {
+  const std::shared_ptr<Query> needed = enlist(waiter, news);
+  if (needed) encode(needed);
+}
+
+std::shared_ptr<Queries::Query> Queries::enlist(Waiter& waiter, bool news) {
   // A token may have expired, and the ACL of a znode or the name of an instance may have changed.
   const Review reviewed = review(waiter);
-  if (reviewed == Review::Refused) return;
+  if (reviewed == Review::Refused) return nullptr;
   news |= reviewed == Review::Changed;
-  const std::shared_ptr<Query> query = waiter.query;
+  regroup(waiter);
+  std::shared_ptr<Query> query = waiter.query;
   if (!query->answer && !query->encoding && rows_of_turn_ > kRowsInTurn) {
-    return postponed_.push_back({waiter.key, news});
+    postponed_.emplace_back(waiter.key, news);
+    return nullptr;
   }
   if (news) {
     const View& view = live_.view();
@@ -343,45 +408,54 @@ void Queries::answer(Waiter& waiter, bool news) {
     if (query->route.index != nullptr) waiter.options.index = query->route.index(query->request, view);
   }
   waiter.cache_hit = query->answer != nullptr;
-  if (query->answer) return finish(waiter, query->answer);
-  if (query->encoding) return query->encoding->push_back(waiter.key);
-  query->encoding = std::make_shared<std::vector<HttpKey>>(1, waiter.key);
-  encode(query);
+  if (query->answer) {
+    finish(waiter, query->answer, waiter.clearance.rights.get());
+    return nullptr;
+  }
+  Recipient recipient{waiter.key, waiter.agent_id, waiter.clearance.rights};
+  if (query->encoding) {
+    query->encoding->push_back(std::move(recipient));
+    return nullptr;
+  }
+  query->encoding = std::make_shared<std::vector<Recipient>>(1, recipient);
+  // The caller who has created the query may have another visibility in the present view.
+  query->request.clearance = waiter.clearance;
+  return query;
 }
 
 // A change during the encoding does not stop it: its requests get the data of their index.
 void Queries::encode(const std::shared_ptr<Query>& query) {
   // Returns the query if its data is unchanged, and lets the next request start another encoding.
-  const auto detach = [weak = std::weak_ptr(query), keys = query->encoding]() -> std::shared_ptr<Query> {
+  const auto detach = [weak = std::weak_ptr(query), recipients = query->encoding]() -> std::shared_ptr<Query> {
     const std::shared_ptr<Query> same = weak.lock();
-    if (!same || same->encoding != keys) return nullptr;
+    if (!same || same->encoding != recipients) return nullptr;
     same->encoding = nullptr;
     return same;
   };
-  auto done = [this, detach, keys = query->encoding](const EncodedPtr& encoded) {
+  auto done = [this, detach, recipients = query->encoding](const EncodedPtr& encoded) {
     if (const std::shared_ptr<Query> same = detach(); same && encoded->status != 429) cache(same, encoded);
-    for (const HttpKey key : *keys) {
-      if (Waiter* const waiter = find(key)) finish(*waiter, encoded);
-    }
+    deliver(std::exchange(*recipients, {}), encoded);
   };
-  auto wanted = [this, detach, keys = query->encoding] {
-    while (!keys->empty() && find(keys->back()) == nullptr) keys->pop_back();
-    if (keys->empty()) detach();
-    return !keys->empty();
+  auto wanted = [this, detach, recipients = query->encoding] {
+    while (!recipients->empty() && find(recipients->back().key) == nullptr) recipients->pop_back();
+    if (recipients->empty()) detach();
+    return !recipients->empty();
   };
   Result<Reply> reply = query->route.read(query->request, live_.view());
-  rows_of_turn_ += 64 + (reply ? reply->rows : 0);
+  rows_of_turn_ += kRowsOfRequest + (reply ? reply->rows : 0);
   next_turn_.schedule();
   const Clearance& clearance = query->request.clearance;
   const bool has_user = clearance.enforced() && !clearance.subject.empty();
   encoder_.encode(std::move(reply), query->request.format, done, wanted,
-                  has_user ? clearance.subject : http_.remote(query->encoding->front()));
+                  has_user ? clearance.subject : http_.remote(query->encoding->front().key));
 }
 
 void Queries::answer_postponed() {
   for (rows_of_turn_ = 0; !postponed_.empty() && rows_of_turn_ <= kRowsInTurn; postponed_.pop_front()) {
     const auto [key, news] = postponed_.front();
     if (Waiter* const waiter = find(key)) answer(*waiter, news || has_news(*waiter->query, waiter->options.index));
+    rows_of_turn_ += kRowsOfRequest / 2;  // also a cached answer takes time
+    next_turn_.schedule();
   }
 }
 
@@ -396,7 +470,32 @@ void Queries::cache(const std::shared_ptr<Query>& query, EncodedPtr encoded) {
   }
 }
 
-void Queries::finish(Waiter& waiter, const EncodedPtr& encoded) {
+void Queries::deliver(std::vector<Recipient> recipients, const EncodedPtr& encoded) {
+  std::ranges::sort(recipients, {},
+                    [](const Recipient& one) { return std::tuple(one.agent_id, one.key.connection, one.key.request); });
+  Delivery delivery{.recipients = std::move(recipients), .whole = encoded};
+  const bool is_done = deliver_slice(delivery);
+  if (!is_done) deliveries_.add([this, rest = std::move(delivery)]() mutable { return deliver_slice(rest); });
+}
+
+bool Queries::deliver_slice(Delivery& delivery) {
+  const Encoded& whole = *delivery.whole;
+  const size_t size = whole.memory.size();
+  const bool allows_references = whole.status == 200 && size >= kMinReferencedBytes && size <= kMaxReferencedBytes;
+  for (size_t bytes = 0; bytes < kDeliveredInSlice && delivery.next < delivery.recipients.size(); ++delivery.next) {
+    const Recipient& recipient = delivery.recipients[delivery.next];
+    Waiter* const waiter = find(recipient.key);
+    if (waiter == nullptr) continue;
+    const bool refers = allows_references && recipient.agent_id != 0 && recipient.agent_id == delivery.last_agent_id;
+    if (refers && !delivery.reference) delivery.reference = reference_to(whole, live_.view().options().memory);
+    delivery.last_agent_id = recipient.agent_id;
+    bytes += kBytesOfWrite + (refers ? 0 : size);
+    finish(*waiter, refers ? delivery.reference : delivery.whole, recipient.rights.get());
+  }
+  return delivery.next == delivery.recipients.size();
+}
+
+void Queries::finish(Waiter& waiter, const EncodedPtr& encoded, const auth::Rights* rights) {
   const HttpKey key = waiter.key;
   std::string headers;
   headers.reserve(256 + encoded->headers.size());
@@ -408,6 +507,9 @@ void Queries::finish(Waiter& waiter, const EncodedPtr& encoded) {
     headers.append("\r\nX-Consul-Query-Backend: blocking-query\r\n");
   }
   if (waiter.options.cached) headers += waiter.cache_hit ? "X-Cache: HIT\r\nAge: 0\r\n" : "X-Cache: MISS\r\n";
+  if (rights != nullptr && waiter.query->request.target.get(kGuardFacts) == kRightsInHeader) {
+    headers += fmt::format("{}: {}\r\n", kRightsHeader, rights->digest());
+  }
   send(http_, key, encoded, std::move(headers));
   waiters_.erase(key.connection);
 }

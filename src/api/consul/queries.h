@@ -1,6 +1,6 @@
-// Queries: serves blocking queries. Equal requests with equal rights share one Query, with one encoded answer and one
-// entry in the index of topics. So a change costs one encoding however many clients wait, and a change of other data
-// costs nothing.
+// Queries: serves blocking queries. Equal requests with equal visibility (acl/visibility.h) share one Query, with one
+// encoded answer and one entry in the index of topics. So a change costs one encoding however many clients wait, and a
+// change of other data costs nothing. Each request keeps its own rights, which are judged again before its answer.
 //
 // The index of an answer is the revision through which the answer is complete. `index=N` waits for a change after N. A
 // timeout answers N again, because clients take any other index for a change. guarantees/consul.md has the rules.
@@ -19,7 +19,8 @@
 #include "api/consul/recall.h"
 #include "api/consul/routes.h"
 #include "core/serving/access/trial_rounds.h"
-#include "core/serving/range_index.h"
+#include "core/store/range_index.h"
+#include "foundation/env/turns.h"
 #include "services/discovery/live_view.h"
 
 namespace witan::api::consul {
@@ -65,6 +66,8 @@ class Queries final : private ViewObserver {
  private:
   struct Query;
   struct Waiter;
+  struct Recipient;
+  struct Delivery;
 
   void on_topics(const std::set<std::string>& changed) override;
   void on_replaced() override;
@@ -76,6 +79,8 @@ class Queries final : private ViewObserver {
 
   Result<std::shared_ptr<Query>> share(const Route& route, Request request);
   Waiter* find(HttpKey key);
+  // Moves a waiter that is not blocked to the query of its present visibility.
+  void regroup(Waiter& waiter);
   enum class Review : uint8_t { Same, Changed, Refused };
   Review review(Waiter& waiter);
   void start(Waiter& waiter);
@@ -86,12 +91,19 @@ class Queries final : private ViewObserver {
   // Answers the blocked requests of the query that have news, or all of them.
   void release(Query& query, bool all);
   void on_recalled();
-  void wake(uint32_t id, bool certainly_changed);
+  void wake(const std::set<uint32_t>& ids, bool certainly_changed);
   void answer(Waiter& waiter, bool news);
+  // Does the work of answer(), but does not start a new encoding. Returns the query that needs one, or null.
+  std::shared_ptr<Query> enlist(Waiter& waiter, bool news);
   void encode(const std::shared_ptr<Query>& query);
   void answer_postponed();
   void cache(const std::shared_ptr<Query>& query, EncodedPtr encoded);
-  void finish(Waiter& waiter, const EncodedPtr& encoded);
+  // Sends an answer to its recipients in slices, because DNS and other requests share the loop.
+  void deliver(std::vector<Recipient> recipients, const EncodedPtr& encoded);
+  // Returns true after the last recipient.
+  bool deliver_slice(Delivery& delivery);
+  // `rights` are those with which the answer was selected; null while access control is off.
+  void finish(Waiter& waiter, const EncodedPtr& encoded, const auth::Rights* rights);
 
   env::Loop& loop_;
   LiveView& live_;
@@ -103,7 +115,7 @@ class Queries final : private ViewObserver {
   // A query lives while a waiter or the cache owns it, and then removes itself from these three.
   registry::Catalog::Map<std::weak_ptr<Query>> by_text_;
   std::map<uint32_t, std::weak_ptr<Query>> by_id_;
-  RangeIndex by_topic_;
+  store::RangeIndex by_topic_;
   uint32_t last_id_ = 0;
   size_t cached_bytes_ = 0;
   std::deque<std::shared_ptr<Query>> cache_;             // oldest first
@@ -112,6 +124,7 @@ class Queries final : private ViewObserver {
   size_t rows_of_turn_ = 0;
   std::deque<std::pair<HttpKey, bool>> postponed_;  // the arguments of answer()
   env::OncePerTurn next_turn_{loop_, [this] { answer_postponed(); }};
+  env::Turns deliveries_{loop_};
   TrialRounds trial_rounds_{loop_, [this] { return connections(); }, [this](uint32_t id) { try_out(id); }};
   std::optional<Recall> recall_;  // of a member
   Guard guard_;

@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -109,6 +111,20 @@ TEST(BlockingQuery, LongAnswerShowsOneRevisionWhileOthersAreServed) {
   EXPECT_EQ(all.index(), 5001);
   EXPECT_TRUE(all.body().ends_with("\"k999\"]"));
   EXPECT_TRUE(member.call("GET kv/?keys").body().ends_with("\"k998\"]"));
+}
+
+TEST(BlockingQuery, OtherRequestsAreServedWhileAChangeIsDelivered) {
+  TestMember member;
+  std::vector<Exchange> blocked(500);
+  for (Exchange& one : blocked) one = member.call("GET kv/a?raw&index=1");
+  member.client.apply(store::Put{.key = "/consul/a", .value = "new"});
+  member.loop.run_until([&] { return blocked.front().status() == 200; });
+  EXPECT_EQ(member.send("GET kv/b?stale").status(), 404u);
+  EXPECT_LT(std::ranges::count(blocked, 200u, &Exchange::status), 100);
+  blocked.back().wire->handler->on_closed("");
+  blocked.pop_back();
+  member.loop.run();
+  for (const Exchange& one : blocked) EXPECT_EQ(one.body(), "new");
 }
 
 // A request, and a text that only the last row of its answer has.

@@ -51,6 +51,7 @@ struct Request {
   Author author;
   std::string holder_address{};  // the client's, if a new session may store its holder (store::kFeatureOfHolders)
   uint32_t max_sessions = 0;     // of the caller, for a new session; 0: no limit
+  uint64_t agent_id = 0;         // of an agent that accepts a reference (link/protocol.h); otherwise 0
 };
 
 // With this parameter of `witan import consul`, an update also creates its record, which so keeps its id.

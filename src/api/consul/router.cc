@@ -1,13 +1,16 @@
 #include "api/consul/router.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/match.h>
 
+#include "api/consul/link/protocol.h"
 #include "api/consul/member_client.h"
 #include "core/serving/access/access_control.h"
+#include "foundation/env/activity.h"
 #include "foundation/wire/gzip.h"
 
 namespace witan::api::consul {
@@ -107,6 +110,12 @@ discovery::Caller caller_of(const wire::Http1Request& http, const env::PeerInfo&
   return {env::parse_address(peer.remote).value_or(env::Address{peer.remote}).host};
 }
 
+// Equal ids of two agents only delay an answer. The address counts, so that no other machine can cause that delay.
+uint64_t agent_id_of(const wire::Http1Request& http, const env::PeerInfo& peer) {
+  if (!is_internal(peer) || http.header(kAcceptReferenceHeader).empty()) return 0;
+  return std::hash<std::string>()(fmt::format("{} {}", env::client_of(peer.remote), http.header(kNodeHeader)));
+}
+
 // The order is Consul's.
 std::string_view token_in(const wire::Http1Request& http, const wire::Target& target) {
   if (const std::string_view token = target.get("token"); !token.empty()) return token;
@@ -177,6 +186,7 @@ std::expected<Routed, Reply> route(const wire::Http1Request& http, const env::Pe
   const Format format{wire::accepts_gzip(http.header("accept-encoding")), options.pretty || target->has("pretty")};
   Request request{.target = std::move(*target), .argument = path.substr(found->path.size()), .format = format};
   request.credentials = credentials_of(http, peer, *found, request.target);
+  if (format.gzip) request.agent_id = agent_id_of(http, peer);
   // This member may be behind, and access control may be on when the request is applied.
   if (request.credentials.subject != auth::kMemberSubject) request.author.subject.clear();
   std::erase_if(request.target.parameters, [](const auto& parameter) { return parameter.first == "token"; });

@@ -15,8 +15,10 @@
 #include "api/consul/connect/leaves.h"
 #include "api/consul/federation/forwarding.h"
 #include "api/consul/federation/replicator.h"
+#include "api/consul/link/extract.h"
 #include "api/consul/link/guests.h"
 #include "api/consul/link/member_answerer.h"
+#include "api/consul/link/protocol.h"
 #include "api/consul/login/verifiers.h"
 #include "api/consul/member_client.h"
 #include "api/consul/members/member_monitor.h"
@@ -230,6 +232,8 @@ class Server::Impl final : public HttpHandler {
     if (route.show != nullptr) return conclude(key, route, request, route.show(request, context_));
     if (route.write != nullptr) return write(key, route, std::move(request));
     if (route.read != nullptr) return read(key, route, std::move(request));
+    const Route* const shared = route.path == kExtractPath ? convert_to_shared_fetch(request, live_.view()) : nullptr;
+    if (shared != nullptr) return read(key, *shared, std::move(request));
     Request rest{.argument = request.argument, .format = request.format, .credentials = request.credentials};
     rest.clearance = request.clearance;
     auto finish = [this, key, &route, rest = std::move(rest)](Result<Reply> result) {

@@ -160,6 +160,41 @@ TEST_F(ConsulAcls, QueryOfAMemberThatCatchesUpIsJudgedByTheRightsAtTheEnd) {
   }
 }
 
+TEST_F(ConsulAcls, NewAclOfAZnodeSeparatesCallersWhoSharedAQuery) {
+  admin("PUT kv/a", "v");
+  admin("PUT kv/b", "v");
+  const std::string app = token(R"(key_prefix "" { policy = "read" })");
+  const std::string wait = fmt::format("&index={}", admin("GET kv/?keys").index());
+  // Each of the two callers creates one of the two queries.
+  const auto first_of_admin = as(kMasterSecret, "GET kv/?keys&first" + wait);
+  const auto first_of_app = as(app, "GET kv/?keys&first" + wait);
+  const auto second_of_app = as(app, "GET kv/?keys&second" + wait);
+  const auto second_of_admin = as(kMasterSecret, "GET kv/?keys&second" + wait);
+  const store::AclEntry entry{store::perm::kAll, "sasl", "alice"};
+  const std::string acl = store::encode_acl({&entry, 1});
+  ASSERT_FALSE(member.client.apply(store::ZnodeTxn{{{store::SetZnodeAcl{"/consul/a", acl}}}}).failure);
+  member.loop.run_for(milliseconds(1));
+  EXPECT_EQ(first_of_app.body() + second_of_app.body(), R"(["b"]["b"])");
+  EXPECT_EQ(first_of_admin.body() + second_of_admin.body(), R"(["a","b"]["a","b"])");
+}
+
+TEST_F(ConsulAcls, RevocationRefusesAndAuditsOnlyOneOfTheCallersWhoShareAQuery) {
+  admin("PUT kv/a", "1");
+  const std::string writer = token(R"(key "a" { policy = "write" })");
+  const std::string reader = token(R"(key "a" { policy = "read" })");
+  const std::string query = fmt::format("GET kv/a?raw&index={}", as(reader, "GET kv/a?raw").index());
+  const auto revoked = as(reader, query);
+  const auto staying = as(writer, query);
+  audit.clear();
+  admin("DELETE acl/policy/" + policy);
+  EXPECT_EQ(revoked.status(), 403);
+  EXPECT_THAT(audit, ::testing::HasSubstr(accessor));
+  EXPECT_EQ(staying.status(), 0);
+  admin("PUT kv/a", "2");
+  EXPECT_EQ(staying.body(), "2");
+  EXPECT_EQ(as(reader, "GET kv/a?raw&stale").status(), 403);
+}
+
 TEST_F(ConsulAcls, AclOfAZnodeHidesItsEntry) {
   admin("PUT kv/a", "v");
   admin("PUT kv/b", "v");

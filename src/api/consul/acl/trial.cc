@@ -32,12 +32,18 @@ void try_named(Demand& demand) {
 // An instance is shown only with the rights on its service and on its node.
 void try_instances(Demand& demand, std::string_view service, bool in_mesh) {
   demand.add(Resource::Service, Verb::Read, service);
+  const auto reads_all = [&](Resource resource) {
+    return demand.clearance.rights->allows(resource, Verb::Read, auth::Names());
+  };
+  if (reads_all(Resource::Service) && reads_all(Resource::Node)) return;
   const registry::Catalog& catalog = demand.view.catalog();
-  for (const registry::Instance& instance : in_mesh ? catalog.mesh_instances(service) : catalog.instances(service)) {
-    if (demand.needs.size() >= kMaxTriedNeeds) return;
-    if (demand.clearance.sees(*instance.service)) continue;
-    demand.add(Resource::Service, Verb::Read, instance.service->name);
-    demand.add(Resource::Node, Verb::Read, instance.service->node);
+  if (service.empty()) return;  // the cursor would have all services
+  auto instances = in_mesh ? catalog.mesh_cursor(service) : catalog.service_cursor(service);
+  while (instances.size() > 0 && demand.needs.size() < kMaxTriedNeeds) {
+    const registry::Service& instance = *instances.take().second;
+    if (demand.clearance.sees(instance)) continue;
+    demand.add(Resource::Service, Verb::Read, instance.name);
+    demand.add(Resource::Node, Verb::Read, instance.node);
   }
 }
 

@@ -137,7 +137,7 @@ WaitPtr forward_request(Context& context, const wire::Http1Request& http, const 
                       .via = std::string(http.header(kViaHeader)),
                       .repeatable = reads || routed.route->repeatable,
                       .requester = request.author.requester};
-  if (request.format.gzip) forwarded.headers += "Accept-Encoding: gzip\r\n";
+  if (request.format.gzip) forwarded.headers += kAcceptGzip;
   // The other datacenter reports invalid options.
   const Result<QueryOptions> options = parse_query_options(request.target);
   forwarded.blocks = reads && options && options->index > store::Revision(0);

@@ -4,12 +4,16 @@
 #include <vector>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "api/consul/acl/gate.h"
+#include "api/consul/acl/visibility.h"
 #include "api/consul/federation/forwarding.h"
 #include "api/consul/link/guard_facts.h"
 #include "api/consul/link/protocol.h"
+#include "api/consul/member_client.h"
 #include "api/consul/prepared/execution.h"
+#include "foundation/base/digest.h"
 #include "foundation/wire/dns.h"
 #include "services/dns/part.h"
 
@@ -55,11 +59,32 @@ std::string owner_row(const registry::Catalog& catalog, const std::string& ip, c
   return "";
 }
 
+// The end of a version, which changes with the rights that filter the part.
+std::string version_suffix(const Request& request, const View& view) {
+  const std::string visibility = visibility_of(request, request.clearance, view);
+  return visibility.empty() ? "" : fmt::format("/{:02x}", fmt::join(sha1(visibility), ""));
+}
+
+std::string_view service_of_part(const wire::Target& target) {
+  return target.get(target.has("connect") ? "connect" : "service");
+}
+
+Scope scope_of_part(const Request& request, const View& /*view*/) {
+  return scope_of(topic_of(registry::Subject::Health, service_of_part(request.target)));
+}
+
+// True if the caller has the present instances of the service. A change of the members has no revision.
+bool has_current_part(const Request& request, const View& view) {
+  const std::string suffix = version_suffix(request, view);
+  const std::string_view since = request.target.get("since");
+  return service_of_part(request.target) != registry::kMemberService && since.ends_with(suffix) &&
+         !changed_since(view, scope_of_part(request, view).topics, since.substr(0, since.size() - suffix.size()));
+}
+
 Result<Reply> extract(const Request& request, const View& view) {
   const wire::Target& target = request.target;
   const Clearance& clearance = request.clearance;
-  const std::string rights = clearance.enforced() ? '/' + clearance.rights->digest() : "";
-  const std::string head = dns::part_head(view.options().datacenter, version_of(view) + rights);
+  const std::string head = dns::part_head(view.options().datacenter, version_of(view) + version_suffix(request, view));
   if (target.has("node")) {
     const registry::NodePtr node = view.catalog().node(target.get("node"));
     return json_reply(fmt::format("{}[{}]}}", head, node && clearance.sees(*node) ? extract_row(*node) : ""));
@@ -68,26 +93,48 @@ Result<Reply> extract(const Request& request, const View& view) {
     const std::string ip(target.get("address"));
     return json_reply(fmt::format("{}[{}]}}", head, ip.empty() ? "" : owner_row(view.catalog(), ip, clearance)));
   }
-  // A change of the members has no revision.
-  const bool in_mesh = target.has("connect");
-  const std::string_view name = target.get(in_mesh ? "connect" : "service");
-  const std::string_view since = target.get("since");
-  if (name != registry::kMemberService && since.ends_with(rights) &&
-      !changed_since(view, store::KeyRange::single(topic_of(registry::Subject::Health, name)),
-                     since.substr(0, since.size() - rights.size()))) {
-    return empty_reply(204);
-  }
-  auto instances = in_mesh ? view.catalog().mesh_instances(name) : view.catalog().instances(name);
+  if (has_current_part(request, view)) return empty_reply(204);
+  const std::string_view name = service_of_part(target);
+  auto instances = target.has("connect") ? view.catalog().mesh_instances(name) : view.catalog().instances(name);
   std::erase_if(instances, [&](const registry::Instance& one) { return !clearance.sees(*one.service); });
   const bool is_guarded = target.has(kGuardFacts);
   Reply reply = records_reply(std::move(instances), is_guarded ? RecordIds::Real : RecordIds::Numbered);
-  if (is_guarded) reply.tail += ',' + guard_facts_field(view, name, clearance);
+  if (is_guarded) reply.tail += ',' + guard_facts_field(view, name, request);
   reply.head.insert(0, head);
   reply.tail += '}';
   return reply;
 }
 
+// A cached part keeps its version, and agents would fetch it for each lookup if changed_since() stopped confirming that
+// version. This text changes in these cases: another cluster, a horizon that has moved, and the revision that follows a
+// change of the members, because the view dates such a change to that revision.
+std::string cache_epoch(const View& view, const store::KeyRange& topics) {
+  const int64_t revision = view.revision().value;
+  const bool has_just_changed = view.changed_after(topics, store::Revision(revision - 1));
+  return fmt::format("{:x}-{}-{}", view.membership().cluster_id, view.horizon().value,
+                     has_just_changed ? revision % 2 : 2);
+}
+
+constexpr Route kSharedFetch = {.method = "GET", .path = kExtractPath, .read = extract, .scope = scope_of_part};
+
 }  // namespace
+
+const Route* convert_to_shared_fetch(Request& request, const View& view) {
+  wire::Target& target = request.target;
+  const bool is_local = target.get("in").empty() || target.get("in") == view.options().datacenter;
+  const std::string service(service_of_part(target));
+  const bool lists_instances =
+      !service.empty() && !target.has("node") && !target.has("address") && !target.has("query");
+  if (!view.ready() || !is_local || !lists_instances || has_current_part(request, view)) return nullptr;
+  std::erase_if(target.parameters, [](const auto& parameter) {
+    return parameter.first != "service" && parameter.first != "connect" && parameter.first != kGuardFacts;
+  });
+  target.parameters.emplace_back("stale", "");
+  target.parameters.emplace_back("epoch", cache_epoch(view, scope_of_part(request, view).topics));
+  request.caller = {};
+  request.body.clear();
+  return &kSharedFetch;
+}
 
 std::string version_of(const View& view) {
   return fmt::format("{:x}-{}", view.membership().cluster_id, view.revision().value);
@@ -124,6 +171,7 @@ WaitPtr fetch_part(const Request& request, Context& context, Respond respond) {
     forwarded.parameters = request.target.parameters;
     std::erase_if(forwarded.parameters, [](const auto& parameter) { return parameter.first == "in"; });
     forwarded.headers = caller_headers(request, context);
+    if (request.format.gzip) forwarded.headers += kAcceptGzip;
     return send_to_datacenter(context, std::move(forwarded), std::move(respond));
   }
   return nullptr;

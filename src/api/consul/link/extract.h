@@ -10,6 +10,10 @@ namespace witan::api::consul {
 // The parameters of dns::part_name() select the part. The answer is the text of a dns::Part, with only the fields that
 // DNS shows. Status 204: the part is as it was at the version in the parameter `since`.
 WaitPtr fetch_part(const Request& request, Context& context, Respond respond);
+// Every agent fetches the instances of a service after a change. If `request` is such a fetch, this function rewrites
+// the request for Queries, which shares the answer, and returns the route for Queries. Otherwise returns null.
+const Route* convert_to_shared_fetch(Request& request, const View& view);
+
 enum class RecordIds : uint8_t {
   Numbered,  // an instance of another registry may have the same node and id as another instance
   Real,      // a guard must recognize an instance in the next part

@@ -56,15 +56,19 @@ std::string sight_of(const auth::Rights& rights, std::string_view service) {
   return fmt::format("{:02x}", fmt::join(sha1(wire::JsonWriter().value(spellings).value(nodes).take()), ""));
 }
 
-std::optional<GuardFacts> GuardFacts::read(const wire::Json& object) {
+std::optional<GuardFacts> GuardFacts::read(const wire::Json& object, std::string_view rights_header) {
   const wire::Json in = object[kGuardFacts];
   if (!in) return {};
   const wire::Texts listed = in["usable"].texts();
   const wire::Texts out = in["withdrawn"].texts();
-  return GuardFacts{{listed.begin(), listed.end()}, {out.begin(), out.end()}, in["rights"].text(), in["sight"].text()};
+  return GuardFacts{{listed.begin(), listed.end()},
+                    {out.begin(), out.end()},
+                    in["rights"] ? in["rights"].text() : std::string(rights_header),
+                    in["sight"].text()};
 }
 
-std::string guard_facts_field(const View& view, std::string_view service, const Clearance& clearance) {
+std::string guard_facts_field(const View& view, std::string_view service, const Request& request) {
+  const Clearance& clearance = request.clearance;
   wire::Texts usable;
   wire::Texts withdrawn;
   const auto add = [&](wire::Texts& names, const registry::Service& one) {
@@ -77,14 +81,14 @@ std::string guard_facts_field(const View& view, std::string_view service, const 
   for (const registry::Service& gone : view.deregistrations().of(service)) add(withdrawn, gone);
   wire::JsonWriter out;
   out.key(kGuardFacts).open('{').field("usable", usable).field("withdrawn", withdrawn);
-  if (clearance.enforced()) out.field("rights", clearance.rights->digest());
+  if (clearance.enforced() && wants_rights_in_facts(request)) out.field("rights", clearance.rights->digest());
   out.field("sight", clearance.limited() ? sight_of(*clearance.rights, service) : std::string(kSeesAll));
   return out.close('}').take();
 }
 
 Result<Reply> with_guard_facts(const Request& request, const View& view, Result<Reply> list) {
   if (!list || !request.target.has(kGuardFacts)) return list;
-  std::string facts = '{' + guard_facts_field(view, request.argument, request.clearance) + '}';
+  std::string facts = '{' + guard_facts_field(view, request.argument, request) + '}';
   list->row = [rows = list->rows, row = std::move(list->row), facts = std::move(facts)](size_t& i) mutable {
     return i < rows ? row(i) : Result<std::string>(facts);
   };

@@ -13,13 +13,17 @@ namespace witan::api::consul {
 
 // The parameter that asks for the facts, and the field that has them.
 inline constexpr std::string_view kGuardFacts = "witan-guard";
+// With this value of the parameter, GuardFacts::rights is in a header, so that different callers can share the body.
+inline constexpr std::string_view kRightsInHeader = "header";
+inline constexpr std::string_view kRightsHeader = "X-Witan-Rights";
 // In place of a digest: the caller may read the service on every node.
 inline constexpr std::string_view kSeesAll = "all";
 
 // The names are those of registry::instance_name(). An instance in neither set has vanished or is silent.
 struct GuardFacts {
-  // Returns none if the object lacks the field, because its member knows no guards.
-  static std::optional<GuardFacts> read(const wire::Json& object);
+  // Returns none if the object lacks the field, because its member knows no guards. `rights_header` is the value of
+  // kRightsHeader in the same answer.
+  static std::optional<GuardFacts> read(const wire::Json& object, std::string_view rights_header);
 
   std::set<std::string> usable;     // also those that the request has filtered out
   std::set<std::string> withdrawn;  // deregistered, in maintenance, or failed
@@ -28,10 +32,14 @@ struct GuardFacts {
   std::string sight{};
 };
 
+// True for a guarded list of an agent up to 0.4.0.
+inline bool wants_rights_in_facts(const Request& request) {
+  return request.target.has(kGuardFacts) && request.target.get(kGuardFacts) != kRightsInHeader;
+}
 // Returns GuardFacts::sight.
 std::string sight_of(const auth::Rights& rights, std::string_view service);
 // Returns the field as a part of an object: "witan-guard":{...}.
-std::string guard_facts_field(const View& view, std::string_view service, const Clearance& clearance);
+std::string guard_facts_field(const View& view, std::string_view service, const Request& request);
 // If the request asks for the facts, adds an object with that field as the last row of a service's list.
 Result<Reply> with_guard_facts(const Request& request, const View& view, Result<Reply> list);
 

@@ -1,5 +1,8 @@
 #include "api/consul/link/protocol.h"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include "foundation/base/digest.h"
 
 namespace witan::api::consul {
@@ -14,6 +17,12 @@ uint64_t digest_of_value(std::string_view value) {
 }
 
 }  // namespace
+
+std::string body_digest(std::span<const Blob> pieces) {
+  Sha256 hash;
+  for (const Blob& piece : pieces) hash.update(piece);
+  return fmt::format("{:02x}", fmt::join(hash.finish(), ""));
+}
 
 uint64_t digest_of(registry::Service service) {
   if (service.enable_tag_override) service.tags.clear();

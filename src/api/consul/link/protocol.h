@@ -4,9 +4,11 @@
 
 #include <cstdint>
 #include <map>
+#include <span>
 #include <string>
 #include <string_view>
 
+#include "foundation/base/blob.h"
 #include "foundation/base/time.h"
 #include "services/registry/records.h"
 
@@ -24,6 +26,13 @@ inline constexpr std::string_view kCertificatePath = "/v1/internal/agent/certifi
 
 // The header in which a guest shows MeshOptions::guest_secret (guests.h).
 inline constexpr std::string_view kGuestSecretHeader = "x-witan-guest-secret";
+
+// With the first header, a blocking query of an agent accepts a reference: an answer without a body, whose second
+// header has the body_digest() of a compressed body that the same agent gets on another connection.
+inline constexpr std::string_view kAcceptReferenceHeader = "x-witan-accept-reference";
+inline constexpr std::string_view kReferenceHeader = "X-Witan-Reference";
+// Returns the SHA-256 in hexadecimal. A collision would show one caller the answer of another, so SHA-1 is too weak.
+std::string body_digest(std::span<const Blob> pieces);
 
 // The requests of a server to another datacenter (docs/internals/formats/federation.md).
 inline constexpr std::string_view kHelloPath = "/v1/internal/datacenter/hello";
