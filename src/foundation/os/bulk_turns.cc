@@ -6,8 +6,7 @@
 namespace witan::os {
 
 bool BulkTurns::admit(size_t bytes) {
-  constexpr size_t kMostAtOnce = 4 * kSlice;  // about a millisecond of work
-  if (is_scheduled_ || admitted_ >= kMostAtOnce) return false;
+  if (is_scheduled_ || admitted_ >= kAtOnce) return false;
   admitted_ += bytes;
   return true;
 }

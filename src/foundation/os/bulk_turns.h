@@ -18,6 +18,8 @@ class BulkTurns {
   static constexpr size_t kSmall = size_t{16} << 10;
   // The most that a connection sends in one turn.
   static constexpr size_t kSlice = size_t{256} << 10;
+  // The output of all connections that needs no turn while no connection waits: a few milliseconds of work.
+  static constexpr size_t kAtOnce = size_t{4} << 20;
 
   // Returns true if the caller may send `bytes` at once, and counts them. Otherwise the caller must wait().
   bool admit(size_t bytes);

@@ -380,8 +380,8 @@ TEST_F(CertificateNetworkTest, SmallAnswerPassesALargeAnswerForManyClients) {
     loop.post([&] {
       EXPECT_EQ(accepted.back().connection->unsent(), 0u);
       const auto waits = [&](const End& end) { return end.connection->unsent() == large.size(); };
-      EXPECT_GE(std::ranges::count_if(accepted, waits), 30);
-      std::next(accepted.begin(), 20)->connection.reset();
+      EXPECT_GE(std::ranges::count_if(accepted, waits), 20);
+      std::next(accepted.begin(), 30)->connection.reset();
     });
   });
   run_until([&] { return std::ranges::all_of(clients, &End::closed); });

@@ -61,7 +61,7 @@ size_t bytes_to_encode(asio::ip::tcp::socket& socket) {
   if (::getsockopt(socket.native_handle(), SOL_SOCKET, SO_MEMINFO, memory.data(), &size) != 0) return BulkTurns::kSmall;
   const size_t buffer = memory[SK_MEMINFO_SNDBUF];
   const size_t used = std::max(memory[SK_MEMINFO_WMEM_QUEUED], memory[SK_MEMINFO_WMEM_ALLOC]);  // TCP, Unix
-  return std::clamp((buffer - std::min(buffer, used)) / 2, kLeast, BulkTurns::kSlice);
+  return std::max((buffer - std::min(buffer, used)) / 2, kLeast);
 }
 
 // Makes the kernel probe an idle connection. A Unix socket rejects the options, and needs none.
@@ -258,13 +258,14 @@ void Stream::on_writable(const error_code&) {
 
 void Stream::flush() {
   while (unsent() > 0) {
-    const size_t slice = std::min(unsent(), BulkTurns::kSlice);
+    // Encoded bytes pass through a buffer, which should fit into the cache.
+    const size_t slice = std::min(unsent(), announced_ > 0 ? BulkTurns::kSlice : BulkTurns::kAtOnce);
     const bool may_send = slice <= BulkTurns::kSmall || loop_.impl().bulk_turns.admit(slice);
     if (!may_send) {
       wait_for_bulk_turn();
       break;
     }
-    if (!send_some()) return;
+    if (!send_some(slice)) return;
   }
   after_flush();
 }
@@ -275,21 +276,21 @@ void Stream::wait_for_bulk_turn() {
     auto* const stream = static_cast<Stream*>(loop.find_stream(id));
     if (stream == nullptr || stream->ended_) return;
     stream->wait_ = Wait::None;
-    const bool continues = stream->send_some();
+    const bool continues = stream->send_some(BulkTurns::kSlice);
     if (continues) stream->flush();
   });
 }
 
-bool Stream::send_some() { return out_.empty() ? send_announced() : send_written(); }
+bool Stream::send_some(size_t limit) { return out_.empty() ? send_announced(limit) : send_written(limit); }
 
-bool Stream::send_written() {
+bool Stream::send_written(size_t limit) {
   thread_local std::vector<std::string_view> pieces;
   std::array<iovec, kMaxSendPieces> vectors;
   out_.peek(pieces, kMaxSendPieces);
   size_t total = 0;
   size_t count = 0;
-  for (; count < pieces.size() && total < BulkTurns::kSlice; ++count) {
-    const std::string_view piece = pieces[count].substr(0, BulkTurns::kSlice - total);
+  for (; count < pieces.size() && total < limit; ++count) {
+    const std::string_view piece = pieces[count].substr(0, limit - total);
     vectors[count] = {const_cast<char*>(piece.data()), piece.size()};
     total += piece.size();
   }
@@ -300,8 +301,9 @@ bool Stream::send_written() {
   return *sent == total;
 }
 
-bool Stream::send_announced() {
-  const size_t bytes = announced_ <= BulkTurns::kSmall ? announced_ : std::min(announced_, bytes_to_encode(socket_));
+bool Stream::send_announced(size_t limit) {
+  const size_t bytes =
+      announced_ <= BulkTurns::kSmall ? announced_ : std::min({announced_, limit, bytes_to_encode(socket_)});
   std::string& encoded = loop_.impl().encoded;
   encoded.clear();
   announced_ -= bytes;

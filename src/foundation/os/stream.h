@@ -53,11 +53,11 @@ class Stream final : public env::Connection, public LazyOutput, public TurnEndHa
   void flush();
   bool accepts_output() const { return !closing_ && !ended_ && output_ == Output::Open; }
   void wait_for_bulk_turn();
-  // These three send at most BulkTurns::kSlice. They return false if the rest has to wait or the connection has ended;
+  // These three send at most `limit` bytes. They return false if the rest has to wait or the connection has ended;
   // the connection may then have been destroyed.
-  bool send_some();
-  bool send_written();
-  bool send_announced();
+  bool send_some(size_t limit);
+  bool send_written(size_t limit);
+  bool send_announced(size_t limit);
   // Returns the bytes that the kernel took; nullopt if the connection has ended, and may have been destroyed.
   std::optional<size_t> send(std::span<iovec> vectors);
   void wait_until_writable();
