@@ -43,7 +43,10 @@ API_USES = (*BELOW_API, "foundation/proto", SERVING)
 # The client interface of node: client.h, and the headers of the types in it.
 NODE_CLIENT = headers("core/node", "client", "state_client", "caller", "requester", "outcome", "change_listener",
                       "member_change", "member_status")
-API_SEES = (*NODE_CLIENT, *headers("core/store", "command", "types", "acl", "feature_level", "lease_holder"))
+API_SEES = (
+    *NODE_CLIENT,
+    *headers("core/store", "command", "types", "acl", "feature_level", "lease_holder", "range_index"),
+)
 STATE_SEES = tuple(name for name in API_SEES if name != "core/node/client.h")
 CATALOG = (REGISTRY, "services/discovery")
 CONSUL_SERVICES = (*CATALOG, MESH, "services/checks", "services/dns")
