@@ -13,18 +13,13 @@ LOOPS = 16
 PUTS = 200
 
 
-@pytest.fixture(name="cluster")
-def _cluster(make_recommended):
-    return make_recommended(start=False, flags=f"--api-threads {LOOPS} --heartbeat-ms 20 --election-ms 200")
-
-
 def _wake_ups(user):
     return float(re.search(r"^witan_thread_wake_ups_total (\S+)", user.metrics().text, re.M)[1])
 
 
-def test_write_does_not_wake_loops_that_watch_other_keys(cluster):
+def test_write_does_not_wake_loops_that_watch_other_keys(make_recommended):
     """Core F6. A count, not a time: a busy machine may cost a wake-up for each of the seven steps of a put."""
-    cluster.start()
+    cluster = make_recommended(flags=f"--api-threads {LOOPS} --heartbeat-ms 20 --election-ms 200")
     shop = cluster.grant("shop", "--write", "/shop/")
     writer = shop.etcd()
     writer.put(b"/shop/busy")
@@ -50,10 +45,11 @@ def test_write_does_not_wake_loops_that_watch_other_keys(cluster):
 
 
 @pytest.mark.long
-def test_quiet_member_returns_the_memory_of_compacted_history(cluster):
+def test_quiet_member_returns_the_memory_of_compacted_history(make_recommended):
+    cluster = make_recommended()
     (member,) = cluster.members
     member.variables["MALLOC_CONF"] = "dirty_decay_ms:2000"  # instead of ten seconds
-    cluster.start()
+    member.restart()
 
     def mebibytes():
         status = pathlib.Path(f"/proc/{member.process.pid}/status").read_text()
@@ -61,7 +57,8 @@ def test_quiet_member_returns_the_memory_of_compacted_history(cluster):
 
     writer = cluster.grant("shop", "--write", "/shop/").etcd()
     before = mebibytes()
-    revision = max(writer.put(b"/shop/large", bytes(500_000)).header.revision for _ in range(120))
+    puts = [{"request_put": {"key": b"/shop/%d" % n, "value": bytes(2048 + 60 * n)}} for n in range(100)]
+    revision = max(writer.call("Txn", success=puts).header.revision for _ in range(110))
     assert mebibytes() > before + 50
     cluster.operator.etcd().call("Compact", revision=revision)
-    eventually(lambda: mebibytes() < before + 30, 20, "the member keeps the memory")
+    eventually(lambda: mebibytes() < before + 35, 10, "the member keeps the memory")
