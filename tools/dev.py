@@ -42,6 +42,7 @@ examples:
   ./dev accept kubernetes         the image and the chart on a real kubelet in a virtual machine
   ./dev sim                       random simulated worlds for one minute
   ./dev sim 42                    repeat the world of seed 42
+  ./dev bench deployed            measure the recommended cluster, with TLS and aged data
   ./dev bench etcd                compare speed and memory with etcd, ZooKeeper and Consul
   ./dev bench proxy               compare the proxy with that of Consul and with haproxy
   ./dev bench access              measure the cost of access control and of TLS

@@ -1,4 +1,4 @@
-"""./dev lint: the format check, clang-tidy, ruff, mypy, and for web/ Biome and TypeScript.
+"""./dev lint: the format check, clang-tidy, ruff, mypy, gofmt and go vet, and for web/ Biome and TypeScript.
 
 The format check covers all C++ files. The other checks leave out the files of lint_exempt.txt, and mypy leaves out
 tests.
@@ -65,6 +65,16 @@ def biome() -> Path:
 def check_web(*options: str) -> bool:
     """Runs Biome's checks of format, imports and code. With "--write", it corrects what it can."""
     return passes([biome(), "check", "--error-on-warnings", *options, "web"])
+
+
+def check_go(files: list[str]) -> bool:
+    """Checks the format of `files`, and vets those of their folders that are modules."""
+    unformatted = subprocess.run(["gofmt", "-l", *files], cwd=ROOT, stdout=subprocess.PIPE, text=True, check=False)
+    for name in unformatted.stdout.split():
+        print(f"{name}: not formatted; run gofmt -w {name}")
+    modules = sorted({(ROOT / name).parent for name in files if (ROOT / name).with_name("go.mod").exists()})
+    vetted = [project.passes(["go", "vet"], module) for module in modules]
+    return unformatted.returncode == 0 and not unformatted.stdout and all(vetted)
 
 
 def compile_commands() -> Path:
@@ -201,6 +211,11 @@ def run(paths: Sequence[str] = (), analysis: Sequence[str] = SHALLOW_ANALYSIS) -
     if sources(".ts", ".tsx", ".css", under=paths):
         results["biome"] = check_web()
         results["typescript"] = passes(["/usr/bin/tsc", "--project", "web"])
+    if go := [name for name in sources(".go", under=paths) if name not in exempt]:
+        if shutil.which("gofmt"):
+            results["go"] = check_go(go)
+        else:
+            say("the Go files were left out, because Go is not installed")
     if checked := [name for name in cpp if name not in exempt]:
         results["clang-tidy"] = clang_tidy(checked, analysis)
     return results

@@ -1,0 +1,82 @@
+"""Runs a load of deployed/ on a cluster, and adds the servers' CPU time and memory to the figures of each phase."""
+
+import json
+import pathlib
+import shutil
+import statistics
+import subprocess
+from typing import Any
+
+import _servers
+from _deployed_clusters import Cluster, Witan
+
+import conda_forge
+import harness
+import machines
+
+Figures = dict[str, float]
+
+STATE_LOOP_BUSY = 'witan_loop_busy_seconds_total{loop="state"}'
+
+
+def build() -> pathlib.Path:
+    go = shutil.which("go") or conda_forge.installed("go-nocgo", "1.26") / "bin/go"
+    program = pathlib.Path(harness.REPOSITORY, "build", "deployed_load")
+    _servers.progress("building the loads")
+    subprocess.run([go, "build", "-o", program], cwd=pathlib.Path(__file__).with_name("deployed"), check=True)
+    return program
+
+
+class Phase:
+    """The counters of the members at the beginning of a phase."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
+        self.state_loop_s = self._state_loop_s()
+        for pid in self._living():
+            pathlib.Path(f"/proc/{pid}/clear_refs").write_text("5")  # resets the peak of resident memory
+        self.resident = {pid: _servers.resident_memory(pid) for pid in self._living()}
+        self.cpu_s = {pid: _servers.cpu_seconds(pid) for pid in self._living()}
+
+    def _living(self) -> list[int]:
+        return [member.process.pid for member in self.cluster.members if member.process.returncode is None]
+
+    def _state_loop_s(self) -> float:
+        """The busy time of the leader's state loop; 0 for other servers than Witan."""
+        return self.cluster.metrics(self.cluster.members[0])[STATE_LOOP_BUSY] if isinstance(self.cluster, Witan) else 0
+
+    def end(self, reported: Figures) -> Figures:
+        """Times are for one operation. CPU time is the sum of all members, and memory that of the largest."""
+        cpu_s = sum(_servers.cpu_seconds(pid) - self.cpu_s[pid] for pid in self._living())
+        return reported | {
+            "rate": reported["ops"] / reported["seconds"],
+            "cpu_us": cpu_s / reported["ops"] * 1e6,
+            "state_loop_us": (self._state_loop_s() - self.state_loop_s) / reported["ops"] * 1e6,
+            "peak_mib": max(map(_servers.peak_memory, self._living())) / 2**20,
+            "further_mib": max(_servers.peak_memory(pid) - self.resident[pid] for pid in self._living()) / 2**20,
+        }
+
+
+def run(cluster: Cluster, load: str, *flags: str) -> dict[str, Figures]:
+    """Returns the median figures of the phases, by their name. deployed/main.go describes the lines of a load."""
+    addresses = ",".join(member.address for member in cluster.members)
+    words = [cluster.setup.load_program, "-members", addresses, "-name", machines.SEED, *flags, load]
+    child: Any = cluster.clients.popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    title = f"{load} on {type(cluster).__name__}"
+    _servers.progress(title)
+    rounds: dict[str, list[Figures]] = {}
+    for line in map(json.loads, child.stdout):
+        if "begin" in line:
+            _servers.progress(f"{title}: {line['begin']}")
+            phase = Phase(cluster)
+        elif "kill" in line:
+            cluster.members[line["kill"]].kill()
+        else:
+            name = line.pop("end")
+            rounds.setdefault(name, []).append(phase.end(line))
+        print(file=child.stdin, flush=True)
+    if child.wait() != 0:
+        logs = "".join(f"\n{member.name}:\n{member.log()[-2000:]}" for member in cluster.members)
+        raise SystemExit(f"{title} failed, and its reason is above. The members' logs end with:{logs}")
+    return {name: {key: statistics.median(one[key] for one in found) for key in found[0]}
+            for name, found in rounds.items()}
