@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures the recommended cluster with TLS, many identities and aged data, beside secured etcd and ZooKeeper.
 
-Needs root. The loads check their answers. docs/reference/deployed.md has the method.
+Needs root. The loads check their answers.
 """
 
 import argparse
@@ -103,7 +103,6 @@ def storm(setup: Setup) -> Iterator[Row]:
         yield Row(f"{name}: dials, to clients", found["dials"], found["ops"], "≤ 1.1")
         yield Row(f"{name}: lost leases", found["lost_leases"], goal="0")
         yield Row(f"{name}: seconds until all watches resume", found["all_back_s"])
-        yield Row(f"{name}: longest put of a connected client, ms", 1000 * found["longest_put_s"])
 
 
 def threads(setup: Setup) -> Iterator[Row]:

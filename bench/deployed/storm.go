@@ -90,7 +90,8 @@ func storm() {
 		must(admin.Put(ctx, watchedKey, newValue(2048)))
 		complete := await(func() bool { return c.events.Load() == clientCount })
 		check(complete, "%d watches got the event, and %d ended", c.events.Load(), c.endedWatches.Load())
-		result := figures{"ops": clientCount, "all_back_s": time.Since(death).Seconds(), "longest_put_s": stopBystander()}
+		result := figures{"ops": clientCount, "all_back_s": time.Since(death).Seconds()}
+		stopBystander() // its times would mostly measure the busy scheduler of this program
 		time.Sleep(time.Until(death.Add((ttlSeconds + 2) * time.Second)))
 		expired := clientCount - len(must(admin.Leases(ctx)).Leases)
 		result["dials"], result["lost_leases"] = c.dials.Load(), max(c.lostLeases.Load(), int64(expired))
