@@ -62,6 +62,7 @@ MemberId fresh_id(const raft::Configuration& configuration, const std::vector<st
 // an unknown member (core M1d).
 void note_removed(raft::Configuration& configuration, MemberId id) {
   std::vector<MemberId>& removed = configuration.removed;
+  if (std::ranges::binary_search(removed, id)) return;  // 0.4.0 may have recovered this member while it was leaving
   if (removed.size() >= kMostRemoved) {
     removed.erase(removed.begin() + static_cast<ptrdiff_t>(configuration.version % removed.size()));
   }

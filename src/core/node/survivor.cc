@@ -137,6 +137,8 @@ raft::Configuration single_member(const raft::Configuration& before, const raft:
   raft::Configuration after = before;
   after.joint = false;
   after.members = {{.id = self.id, .incoming = raft::Suffrage::Voter, .outgoing = {}, .info = self.info}};
+  // A joint configuration already lists its leaving members as removed, and the survivor may be among them.
+  std::erase_if(after.removed, [&](MemberId id) { return before.find(id) != nullptr; });
   for (const raft::Member& member : before.members) {
     if (member.id != self.id) after.removed.push_back(member.id);
   }

@@ -50,6 +50,30 @@ TEST(Survivor, ReadingReturnsTheStateAndWritesNothing) {
   EXPECT_GT(survivor->store->largest_stamp().ms, 0);
 }
 
+TEST(Survivor, RecoveryDuringARemovalListsExactlyTheOthersAsRemoved) {
+  for (size_t leaving = 0; leaving < 3; ++leaving) {  // one of the three is the survivor
+    Cluster cluster(3);
+    fill(cluster, 5);
+    const std::string& data_dir = cluster[0].options().data_dir;
+    const DiskContext context{.disk = cluster[0].disk(), .seed = 7};
+    auto survivor = read_survivor(data_dir, context);
+    ASSERT_TRUE(survivor);
+    raft::Configuration& joint = survivor->configuration;
+    joint.joint = true;
+    std::vector<MemberId> others;
+    for (raft::Member& member : joint.members) {
+      member.outgoing = raft::Suffrage::Voter;
+      if (member.id != survivor->identity.member) others.push_back(member.id);
+    }
+    joint.members[leaving].incoming = raft::Suffrage::None;
+    joint.removed = {joint.members[leaving].id};
+    ASSERT_TRUE(create_cluster_from_survivor(data_dir, context, std::move(*survivor), 0));
+    const auto recovered = read_survivor(data_dir, context);
+    ASSERT_TRUE(recovered) << recovered.error().message;
+    EXPECT_EQ(recovered->configuration.removed, others);
+  }
+}
+
 TEST(Survivor, RecoveredMemberIsASeparateCluster) {
   Cluster cluster(3);
   fill(cluster, 5);

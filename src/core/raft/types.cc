@@ -55,7 +55,7 @@ Result<> check_shape(const Configuration& configuration) {
     return fail(Code::Corrupt, "the members of a configuration are not sorted or contain a duplicate");
   }
   if (!strictly_increasing(configuration.removed, std::identity{})) {
-    return fail(Code::Corrupt, "the removed members of a configuration are not sorted or contain a duplicate");
+    return fail(Code::Corrupt, "the removed members of a configuration are not sorted");
   }
   return {};
 }
@@ -119,6 +119,9 @@ Result<Configuration> decode_configuration(std::string_view bytes) {
     }
   }
   if (!reader.ok()) return fail(Code::Corrupt, "a configuration is damaged");
+  // Up to 0.4.0, a recovery from a joint configuration stored the leaving members twice.
+  std::vector<MemberId>& removed = configuration.removed;
+  removed.erase(std::unique(removed.begin(), removed.end()), removed.end());
   TRY(check_shape(configuration));
   return configuration;
 }

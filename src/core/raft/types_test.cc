@@ -42,14 +42,20 @@ TEST(Configuration, RefusesDamage) {
   Configuration twice = full();
   twice.members.push_back(twice.members.front());
   EXPECT_FALSE(decode_configuration(encode(twice)));
-  Configuration removed_twice = full();
-  removed_twice.removed.push_back(MemberId(9));
-  EXPECT_FALSE(decode_configuration(encode(removed_twice)));
+  Configuration removed_unsorted = full();
+  removed_unsorted.removed.push_back(MemberId(4));
+  EXPECT_FALSE(decode_configuration(encode(removed_unsorted)));
   Configuration nobody = full();
   nobody.members.front().id = kNoMember;
   EXPECT_FALSE(decode_configuration(encode(nobody)));
   EXPECT_FALSE(decode_configuration(std::string("\x0a\x04\x08\x05\x10\x03", 6)));  // suffrage 3
   EXPECT_FALSE(decode_configuration(std::string("\x18\xff\xff\xff\xff\x7f", 6)));  // a number of 35 bits
+}
+
+TEST(Configuration, MemberThatAReleaseStoredAsRemovedTwiceIsReadOnce) {
+  Configuration stored = full();
+  stored.removed.push_back(MemberId(9));
+  EXPECT_EQ(decode_configuration(encode(stored)), full());
 }
 
 TEST(Configuration, RandomChangesAreRefusedOrSurviveARoundTrip) {
