@@ -134,6 +134,14 @@ def started(server, authority, settings, is_witan):
         server.dispose()
 
 
+def succeeds(server, probe, *arguments):
+    """An original gets a second attempt, because ZooKeeper 3.8 with Netty can leave a first request unanswered."""
+    if not server.is_witan:
+        with contextlib.suppress(TimeoutError):
+            return getattr(server, probe)(*arguments)
+    return getattr(server, probe)(*arguments)
+
+
 def check(server, authority, row, is_witan):
     with started(server, authority, row.settings, is_witan):
         if is_witan and row.refusal:
@@ -143,7 +151,7 @@ def check(server, authority, row, is_witan):
         groups = ((row.allowed, True), (row.denied, False), (row.only_original, not is_witan),
                   (row.only_witan, is_witan))
         expected = {attempt: result for text, result in groups for attempt in text.split(", ") if attempt}
-        assert {attempt: getattr(server, attempt.split()[0])(*attempt.split()[1:]) for attempt in expected} == expected
+        assert {attempt: succeeds(server, *attempt.split()) for attempt in expected} == expected
 
 
 @each_program
