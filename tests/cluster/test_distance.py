@@ -57,3 +57,22 @@ def test_starved_leader_hands_over_to_the_near_member(make_recommended):
         sites.leader.process.send_signal(signal.SIGCONT)
         time.sleep(0.04)
     assert eventually(sites.successor) is sites.near
+
+
+@pytest.mark.long
+def test_mirror_copies_every_change_of_a_busy_key_over_a_long_link(make_recommended):
+    """With a round trip for each change, the copy would take more than two minutes."""
+    cluster = make_recommended()
+    writer = cluster.grant("app", "--write=/a/", "--read=/b/").etcd()
+    mirror = cluster.grant("mirror", "--read=/a/", "--write=/b/", "--write=/witan/mirrors/")
+    mirror.start(f"witan mirror /a/ --to-context {mirror.variables['WITAN_CONTEXT']} --to-prefix /b/")
+    eventually(lambda: "following" in mirror.log())
+    LongLink(mirror, 0.15)
+    values = [b"%d" % number for number in range(1000)]
+    with writer.watch() as watch:
+        watch.create(b"/b/busy")
+        assert watch.receive().created
+        for value in values:
+            writer.put(b"/a/busy", value)
+        eventually(lambda: writer.value(b"/b/busy") == values[-1], 40)
+        assert [event.kv.value for event in watch.events(len(values))] == values

@@ -4,7 +4,6 @@ import json
 import random
 import shutil
 import signal
-import time
 
 import pytest
 
@@ -134,20 +133,20 @@ def test_lag_rises_while_the_destination_is_down(pair):
 
 
 @pytest.mark.parametrize("kind", ["witan", *harness.in_long_run("etcd")])
-def test_mirror_that_is_behind_writes_only_the_last_changes_of_busy_keys(make_cluster, tmp_path, kind):
-    with Pair(tmp_path, make_cluster(1, "witan")[0], make_cluster(1, kind)[0]) as pair:
-        put_all(pair.source, [(b"/a/deleted", b""), (b"/a/rewritten", b"")])
+def test_mirror_that_is_behind_copies_every_event(make_cluster, tmp_path, kind):
+    """etcd reorders the transactions that the mirror sends at once."""
+    with Pair(tmp_path, make_cluster(1, "witan")[0], make_cluster(1, kind)[0]) as pair, pair.copy.watch() as watch:
         pair.mirror().says("following")
-        before = pair.copy.get(CHECKPOINT).header.revision
+        watch.create(b"/a/busy")
+        assert watch.receive().created
         pair.servers[1].pause()
-        for number in range(40):
-            pair.source.delete(b"/a/rewritten")
-            put_all(pair.source, [(key, b"%d" % number) for key in (b"/a/deleted", b"/a/rewritten")])
-            pair.source.delete(b"/a/deleted")
-        time.sleep(1.3)  # the length of the fault: changes are merged after one second
+        expected = []
+        for number in range(50):
+            pair.source.put(b"/a/busy", b"%d" % number)
+            pair.source.delete(b"/a/busy")
+            expected += [b"%d" % number, b""]
         pair.servers[1].resume()
-        eventually(lambda: pairs_of(pair.copy) == [(b"/a/rewritten", b"39")])
-        assert pair.copy.get(CHECKPOINT).header.revision - before < 60
+        assert [event.kv.value for event in watch.events(len(expected))] == expected
         assert pair.verify()["at_checkpoint"]
 
 

@@ -1,7 +1,6 @@
 #include "recipes/mirror/changes.h"
 
 #include <algorithm>
-#include <map>
 #include <set>
 #include <utility>
 
@@ -49,31 +48,17 @@ void Changes::clear() {
   bytes_ = 0;
 }
 
-size_t Changes::count_fitting(Size size, bool merges) const {
-  std::map<std::string_view, size_t> sizes;  // key -> the size of its last change
-  size_t bytes = 0;                          // the sum of `sizes`
-  size_t count = 0;
-  for (const Change& change : queue_) {
-    const auto [last, is_new] = sizes.try_emplace(change.key, 0);
-    bytes = bytes - last->second + size_of(change);
-    last->second = size_of(change);
-    const bool fits = (is_new || merges) && sizes.size() <= size.keys && bytes <= size.bytes;
-    if (!fits && count > 0) break;
-    ++count;
-  }
-  return count;
-}
-
-std::vector<const Change*> Changes::last_changes(size_t count) const {
-  std::vector<const Change*> changes;
+size_t Changes::count_fitting(size_t first, Size size) const {
   std::set<std::string_view> keys;
-  for (size_t end = count; end > 0; --end) {
-    const Change& change = queue_[end - 1];
-    const bool is_last = keys.insert(change.key).second;
-    if (is_last) changes.push_back(&change);
+  size_t bytes = 0;
+  for (size_t i = first; i < queue_.size(); ++i) {
+    const Change& change = queue_[i];
+    bytes += size_of(change);
+    const bool fits = keys.size() < size.changes && bytes <= size.bytes && !keys.contains(change.key);
+    if (!fits && !keys.empty()) break;
+    keys.insert(change.key);
   }
-  std::ranges::reverse(changes);
-  return changes;
+  return keys.size();
 }
 
 // Each difference of a comparison stands alone.
@@ -82,37 +67,34 @@ bool Changes::ends_revision(size_t count) const {
   return revision == 0 || count == queue_.size() || queue_[count].revision != revision;
 }
 
-Portion Changes::next_portion(Instant now) const {
-  if (queue_.empty()) return {};
-  const bool merges = now - queue_.front().arrived >= kMergeAfter;
+Portion Changes::next_portion(size_t first) const {
+  if (first == queue_.size()) return {};
   // As many whole revisions as the usual size allows.
-  const size_t usual = count_fitting(usual_, merges);
+  const size_t usual = count_fitting(first, usual_);
   size_t count = usual;
-  while (count > 0 && !ends_revision(count)) --count;
+  while (count > 0 && !ends_revision(first + count)) --count;
   // Otherwise the first revision alone, unless it is known to be too large.
   if (count == 0) {
-    const size_t largest = count_fitting(largest_, merges);
+    const size_t largest = count_fitting(first, largest_);
     count = usual;
-    while (count < largest && !ends_revision(count)) ++count;
-    if (!ends_revision(count)) count = usual;
+    while (count < largest && !ends_revision(first + count)) ++count;
+    if (!ends_revision(first + count)) count = usual;
   }
-  Portion portion{.changes = count, .divides_revision = !ends_revision(count)};
-  for (const Change* change : last_changes(count)) {
-    ++portion.keys;
-    portion.bytes += size_of(*change);
-  }
-  if (count < queue_.size()) portion.next_revision = queue_[count].revision;
+  Portion portion{.first = first, .changes = count, .divides_revision = !ends_revision(first + count)};
+  for (size_t i = 0; i < count; ++i) portion.bytes += size_of(queue_[first + i]);
+  if (first + count < queue_.size()) portion.next_revision = queue_[first + count].revision;
   return portion;
 }
 
 std::vector<client::RequestOp> Changes::operations(const Portion& portion) const {
   std::vector<client::RequestOp> operations;
-  operations.reserve(portion.keys + 1);  // with the checkpoint
-  for (const Change* change : last_changes(portion.changes)) {
-    if (change->value) {
-      operations.push_back({client::PutRequest{.key = change->key, .value = *change->value}});
+  operations.reserve(portion.changes + 1);  // with the checkpoint
+  for (size_t i = 0; i < portion.changes; ++i) {
+    const Change& change = queue_[portion.first + i];
+    if (change.value) {
+      operations.push_back({client::PutRequest{.key = change.key, .value = *change.value}});
     } else {
-      operations.push_back({client::DeleteRangeRequest{.key = change->key}});
+      operations.push_back({client::DeleteRangeRequest{.key = change.key}});
     }
   }
   return operations;
@@ -120,15 +102,15 @@ std::vector<client::RequestOp> Changes::operations(const Portion& portion) const
 
 void Changes::remove(const Portion& portion) {
   CHECK(portion.changes <= queue_.size());
-  for (size_t i = 0; i < portion.changes; ++i) bytes_ -= size_of(queue_[i]);
   queue_.erase(queue_.begin(), queue_.begin() + static_cast<std::ptrdiff_t>(portion.changes));
+  bytes_ -= portion.bytes;
 }
 
 void Changes::on_refused(const Portion& portion, Limit limit) {
   CHECK(portion.changes > 1);
   if (limit == Limit::Operations) {
-    largest_.keys = portion.keys - 1;
-    usual_.keys = std::min(usual_.keys, portion.keys / 2);
+    largest_.changes = portion.changes - 1;
+    usual_.changes = std::min(usual_.changes, portion.changes / 2);
   } else {
     largest_.bytes = portion.bytes - 1;
     usual_.bytes = std::min(usual_.bytes, portion.bytes / 2);

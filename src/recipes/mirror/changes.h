@@ -1,8 +1,4 @@
 // Changes: the writes that wait for the destination, and their division into transactions. No I/O.
-//
-// A transaction can write a key only once, so each change of a busy key costs a round trip to the destination. A mirror
-// that has fallen behind therefore *merges* whole revisions, and writes only the last change of each key. The copy
-// still goes from one state of the source to a later one.
 #pragma once
 
 #include <cstddef>
@@ -15,7 +11,6 @@
 
 #include "client/connection/messages.h"
 #include "foundation/base/result.h"
-#include "foundation/base/time.h"
 
 namespace witan::mirror {
 
@@ -38,14 +33,13 @@ struct Change {
   std::string key;                   // in the destination
   std::optional<std::string> value;  // none: the key is deleted
   client::Revision revision = 0;     // in the source; 0: found by a comparison
-  Instant arrived = {};              // from the watch
 };
 
-// The first changes of the queue, which make one transaction.
+// Adjacent changes of the queue, which make one transaction.
 struct Portion {
+  size_t first = 0;  // the position in the queue when the portion was chosen
   size_t changes = 0;
-  size_t keys = 0;                                // the number of operations; keys <= changes
-  size_t bytes = 0;                               // of the operations
+  size_t bytes = 0;
   std::optional<client::Revision> next_revision;  // of the first change that remains
   bool divides_revision = false;                  // the portion has changes of that revision, too
 };
@@ -60,8 +54,6 @@ class Changes {
   // With the checkpoint, a transaction stays within etcd's default limits of 128 operations and 1.5 MiB.
   static constexpr size_t kMaxOperations = 127;
   static constexpr size_t kMaxBytes = size_t{1} << 20;
-  // Revisions are merged after this wait. Until then, the watchers of the copy get every value of a short burst.
-  static constexpr Duration kMergeAfter = seconds(1);
 
   // Requires that revisions do not fall.
   void add(Change change);
@@ -72,25 +64,23 @@ class Changes {
   // Drops all changes, and keeps the limits.
   void clear();
 
-  // Chooses whole revisions, or else a part of the first revision. Empty only without changes.
-  Portion next_portion(Instant now) const;
+  // Chooses whole revisions with different keys, or else a part of the first revision. Empty only without changes.
+  // The changes before `first` belong to earlier portions.
+  Portion next_portion(size_t first = 0) const;
   std::vector<client::RequestOp> operations(const Portion& portion) const;
-  // The destination has written the portion.
+  // The destination has written the portion. Requires that all earlier portions are removed.
   void remove(const Portion& portion);
   // The destination has refused a portion of several changes. The next portion is smaller.
   void on_refused(const Portion& portion, Limit limit);
 
  private:
   struct Size {
-    size_t keys = kMaxOperations;
+    size_t changes = kMaxOperations;
     size_t bytes = kMaxBytes;
   };
 
-  // Returns how many of the first changes fit into `size`; any smaller number fits, too. The first change always fits.
-  // Without `merges`, the changes have different keys.
-  size_t count_fitting(Size size, bool merges) const;
-  // Returns the last change of each key among the first `count` changes, in the order of the queue.
-  std::vector<const Change*> last_changes(size_t count) const;
+  // Returns how many changes from `first` on have different keys and fit into `size`. One change always fits.
+  size_t count_fitting(size_t first, Size size) const;
   // Whether the first `count` changes end with the last change of a revision. Requires count > 0.
   bool ends_revision(size_t count) const;
 

@@ -17,6 +17,8 @@ constexpr Duration kLagResolution = milliseconds(250);
 constexpr Duration kQuietInterval = seconds(5);
 // Each attempt with a key that does not fit transfers its value twice.
 constexpr Duration kLargeKeyPause = seconds(2);
+// About 1,500 changes of one key a second, at a round trip of 80 ms.
+constexpr size_t kMaxTrain = 128;
 
 }  // namespace
 
@@ -91,11 +93,10 @@ void Copier::watch(const client::ViewStart& start) {
 }
 
 void Copier::on_batch(client::ViewBatch batch) {
-  const Instant now = clusters_.loop().now();
   for (client::Event& event : batch.events) {
     std::optional<std::string> key = clusters_.prefixes.copy_of(event.kv.key);
     if (!key) continue;
-    Change change{.key = *std::move(key), .revision = event.kv.mod_revision, .arrived = now};
+    Change change{.key = *std::move(key), .revision = event.kv.mod_revision};
     if (event.type == client::EventType::Put) change.value = std::move(event.kv.value);
     changes_.add(std::move(change));
   }
@@ -197,31 +198,65 @@ Checkpoint Copier::checkpoint_after(const Portion& portion) const {
 }
 
 void Copier::commit() {
+  CHECK(train_.empty());
   busy_ = true;
-  const Portion portion = changes_.next_portion(clusters_.loop().now());
-  const Checkpoint next = checkpoint_after(portion);
   const std::string key = checkpoint_key(clusters_.prefixes.destination);
-  client::TxnRequest request{
-      .compare = {leadership_, client::Compare::mod_revision(key, client::CompareResult::Equal, stored_at_)},
-      .success = changes_.operations(portion)};
-  request.success.push_back({client::PutRequest{.key = key, .value = encode(next)}});
-  auto done = [this, portion, next](const Result<client::TxnResponse>& response) {
-    if (!response) return on_commit_error(portion, response.error());
-    if (!response->succeeded) {
-      return fail_with({Code::Refused, "the destination: the leadership or the checkpoint has changed"});
-    }
-    busy_ = false;
-    checkpoint_ = next;
-    progress_.destination_revision = stored_at_ = response->header.revision;
-    committed_at_ = clusters_.loop().now();
-    changes_.remove(portion);
-    progress_.changes += portion.keys;
-    const auto alive = guard_.watch();
-    // A mirror that ends at its milestone must not leave a part of a revision.
-    if (!checkpoint_.partial) note_progress(checkpoint_.revision);
-    if (!alive.expired()) proceed();
+  send(changes_.next_portion(), client::Compare::mod_revision(key, client::CompareResult::Equal, stored_at_));
+  // A train is no larger than one transaction may be, because all its bytes must pass within one timeout.
+  for (size_t bytes = train_.front().portion.bytes; train_.size() < longest_train_;) {
+    const Transaction& last = train_.back();
+    // In a comparison or within a revision, different states of the copy have equal checkpoints.
+    const bool names_one_state = last.checkpoint.revision > 0 && !last.checkpoint.partial;
+    if (!names_one_state) return;
+    const Portion next = changes_.next_portion(last.portion.first + last.portion.changes);
+    bytes += next.bytes;
+    if (next.changes == 0 || bytes > Changes::kMaxBytes) return;
+    send(next, client::Compare::value(key, client::CompareResult::Equal, encode(last.checkpoint)));
+  }
+}
+
+void Copier::send(const Portion& portion, client::Compare expected) {
+  train_.push_back({portion, checkpoint_after(portion)});
+  ++unanswered_;
+  client::TxnRequest request{.compare = {leadership_, std::move(expected)}, .success = changes_.operations(portion)};
+  const std::string key = checkpoint_key(clusters_.prefixes.destination);
+  request.success.push_back({client::PutRequest{.key = key, .value = encode(train_.back().checkpoint)}});
+  auto done = [this, place = train_.size() - 1](Result<client::TxnResponse> answer) {
+    train_[place].answer = std::move(answer);
+    --unanswered_;
+    if (unanswered_ == 0) finish_train();
   };
   clusters_.destination.txn(request, kRequestTimeout, guard_.wrap(std::move(done)));
+}
+
+// A later transaction that was out of order or too large is repeated at the head of the next train.
+void Copier::finish_train() {
+  const std::vector<Transaction> train = std::exchange(train_, {});
+  const Transaction& head = train.front();
+  if (!head.answer) return on_commit_error(head.portion, head.answer.error());
+  if (!head.answer->succeeded) {
+    return fail_with({Code::Refused, "the destination: the leadership or the checkpoint has changed"});
+  }
+  for (const Transaction& one : train) {
+    const bool outcome_is_unknown = !one.answer && !exceeded_limit(one.answer.error());
+    if (outcome_is_unknown) return fail_with(described("destination", one.answer.error()));
+  }
+  size_t written = 0;
+  for (const Transaction& one : train) {
+    if (!one.answer || !one.answer->succeeded) break;
+    checkpoint_ = one.checkpoint;
+    progress_.destination_revision = stored_at_ = one.answer->header.revision;
+    changes_.remove(one.portion);
+    progress_.changes += one.portion.changes;
+    ++written;
+  }
+  longest_train_ = std::min(2 * written, kMaxTrain);
+  busy_ = false;
+  committed_at_ = clusters_.loop().now();
+  const auto alive = guard_.watch();
+  // A mirror that ends at its milestone must not leave a part of a revision.
+  if (!checkpoint_.partial) note_progress(checkpoint_.revision);
+  if (!alive.expired()) proceed();
 }
 
 void Copier::on_commit_error(const Portion& portion, const Error& error) {

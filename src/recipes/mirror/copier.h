@@ -2,12 +2,18 @@
 //
 // Each transaction compares the leadership and the checkpoint, and writes the checkpoint. So neither a mirror that has
 // lost its leadership nor a late transaction with an unknown outcome can take the copy back.
+//
+// A transaction can write a key only once, so each change of a busy key needs its own transaction. To keep up over a
+// long link, the copier sends a *train* of transactions at once. Each transaction after the first requires the
+// checkpoint that its predecessor writes. So a transaction that arrives out of order fails, and joins the next train.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "client/connection/view_watch.h"
 #include "foundation/base/log.h"
@@ -55,6 +61,12 @@ class Copier {
     client::Revision revision = 0;
   };
 
+  struct Transaction {
+    Portion portion;
+    Checkpoint checkpoint;  // which the transaction writes
+    Result<client::TxnResponse> answer{};
+  };
+
   // Starts the next piece of work, unless one is in progress.
   void proceed();
   // Calls on_error.
@@ -80,6 +92,10 @@ class Copier {
 
   // Writes the next changes, which may be none, with the checkpoint that they lead to.
   void commit();
+  // Adds a transaction to the train, and sends it. `expected` is the condition on the stored checkpoint.
+  void send(const Portion& portion, client::Compare expected);
+  // All answers have arrived. Takes the successful transactions at the head of the train as written.
+  void finish_train();
   // Returns the checkpoint that describes the copy after `portion`.
   Checkpoint checkpoint_after(const Portion& portion) const;
   // Continues with smaller transactions if the error names a limit.
@@ -103,6 +119,9 @@ class Copier {
   std::optional<Comparison> comparison_;
   Instant reported_at_;  // the last line about the comparison
   Changes changes_;
+  std::vector<Transaction> train_;
+  size_t unanswered_ = 0;     // of train_
+  size_t longest_train_ = 2;  // twice the last success, so that a destination that reorders gets few useless requests
   std::unique_ptr<client::ViewWatch> watch_;  // null during a comparison
   client::Revision watched_from_ = 0;         // the start of watch_
   client::Revision received_ = 0;             // the copy and changes_ add up to the source at this revision
