@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "client/connection/error_kind.h"
 #include "foundation/base/check.h"
 #include "foundation/base/planted.h"
 
@@ -19,6 +20,14 @@ constexpr Duration kQuietInterval = seconds(5);
 constexpr Duration kLargeKeyPause = seconds(2);
 // About 1,500 changes of one key a second, at a round trip of 80 ms.
 constexpr size_t kMaxTrain = 128;
+// A train can use up the request rate of its user. The pause lets the next train's first transaction pass.
+constexpr Duration kRefusalPause = milliseconds(100);
+
+// Whether the destination has refused a transaction for its size, its rate or its memory, and has not written it.
+bool is_refusal_for_limit(const Error& error) {
+  return exceeded_limit(error) || error.code == Code::Exhausted ||
+         client::error_kind(error) == client::ErrorKind::TooManyRequests;
+}
 
 }  // namespace
 
@@ -50,6 +59,14 @@ void Copier::proceed() {
   if (comparison_) return continue_comparison();
   if (received_ > checkpoint_.revision && clusters_.loop().now() - committed_at_ >= kQuietInterval) return commit();
   note_progress(received_);
+}
+
+void Copier::proceed_after(Duration pause) {
+  CHECK(busy_);
+  timer_.start(pause, [this] {
+    busy_ = false;
+    proceed();
+  });
 }
 
 void Copier::fail_with(const Error& error) {
@@ -202,7 +219,7 @@ void Copier::commit() {
   busy_ = true;
   const std::string key = checkpoint_key(clusters_.prefixes.destination);
   send(changes_.next_portion(), client::Compare::mod_revision(key, client::CompareResult::Equal, stored_at_));
-  // A train is no larger than one transaction may be, because all its bytes must pass within one timeout.
+  // A train has at most kMaxBytes, because its transactions share one timeout.
   for (size_t bytes = train_.front().portion.bytes; train_.size() < longest_train_;) {
     const Transaction& last = train_.back();
     // In a comparison or within a revision, different states of the copy have equal checkpoints.
@@ -210,7 +227,8 @@ void Copier::commit() {
     if (!names_one_state) return;
     const Portion next = changes_.next_portion(last.portion.first + last.portion.changes);
     bytes += next.bytes;
-    if (next.changes == 0 || bytes > Changes::kMaxBytes) return;
+    // Progress is reported only between revisions, so a train must not go on into the middle of the next revision.
+    if (next.changes == 0 || next.divides_revision || bytes > Changes::kMaxBytes) return;
     send(next, client::Compare::value(key, client::CompareResult::Equal, encode(last.checkpoint)));
   }
 }
@@ -229,7 +247,7 @@ void Copier::send(const Portion& portion, client::Compare expected) {
   clusters_.destination.txn(request, kRequestTimeout, guard_.wrap(std::move(done)));
 }
 
-// A later transaction that was out of order or too large is repeated at the head of the next train.
+// A later transaction that was out of order or above a limit is repeated at the head of the next train.
 void Copier::finish_train() {
   const std::vector<Transaction> train = std::exchange(train_, {});
   const Transaction& head = train.front();
@@ -237,9 +255,11 @@ void Copier::finish_train() {
   if (!head.answer->succeeded) {
     return fail_with({Code::Refused, "the destination: the leadership or the checkpoint has changed"});
   }
+  bool was_refused = false;
   for (const Transaction& one : train) {
-    const bool outcome_is_unknown = !one.answer && !exceeded_limit(one.answer.error());
-    if (outcome_is_unknown) return fail_with(described("destination", one.answer.error()));
+    if (one.answer) continue;
+    if (!is_refusal_for_limit(one.answer.error())) return fail_with(described("destination", one.answer.error()));
+    was_refused = true;
   }
   size_t written = 0;
   for (const Transaction& one : train) {
@@ -250,9 +270,13 @@ void Copier::finish_train() {
     progress_.changes += one.portion.changes;
     ++written;
   }
-  longest_train_ = std::min(2 * written, kMaxTrain);
-  busy_ = false;
+  longest_train_ = was_refused ? written : std::min(2 * written, kMaxTrain);
   committed_at_ = clusters_.loop().now();
+  if (was_refused) {
+    proceed_after(kRefusalPause);
+  } else {
+    busy_ = false;
+  }
   const auto alive = guard_.watch();
   // A mirror that ends at its milestone must not leave a part of a revision.
   if (!checkpoint_.partial) note_progress(checkpoint_.revision);
@@ -291,7 +315,7 @@ void Copier::on_large_key(const client::RangeResponse& original, const Error& re
   const std::string key = quoted_key(clusters_.prefixes.original_of(changes_.front().key));
   const size_t bytes = changes_.front().value->size();
   if (original.kvs.empty() || original.kvs.front().value.size() < bytes) {
-    // The copy cannot take any state that has the value, so the copy goes to the present state.
+    // The large value is gone from the source, so a comparison skips the revisions that had the value.
     comparison_reason_ = fmt::format("an earlier value of {} did not fit into the destination", key);
     watch_.reset();
     comparison_.reset();
@@ -299,10 +323,7 @@ void Copier::on_large_key(const client::RangeResponse& original, const Error& re
     return start_comparison();
   }
   // The write is repeated, because the limit may be raised meanwhile.
-  timer_.start(kLargeKeyPause, [this] {
-    busy_ = false;
-    proceed();
-  });
+  proceed_after(kLargeKeyPause);
   handlers_.on_blocked(
       {Code::Exhausted,
        fmt::format("the key {} with its value of {} bytes does not fit into the destination ({}); "

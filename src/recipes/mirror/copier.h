@@ -69,6 +69,8 @@ class Copier {
 
   // Starts the next piece of work, unless one is in progress.
   void proceed();
+  // Lets the present piece of work end only after `pause`.
+  void proceed_after(Duration pause);
   // Calls on_error.
   void fail_with(const Error& error);
   // Records the revision of a linearizable read, or the loss of the source. `known` is the source's revision before.
@@ -94,7 +96,7 @@ class Copier {
   void commit();
   // Adds a transaction to the train, and sends it. `expected` is the condition on the stored checkpoint.
   void send(const Portion& portion, client::Compare expected);
-  // All answers have arrived. Takes the successful transactions at the head of the train as written.
+  // All answers have arrived. Takes the transactions before the first failure as written.
   void finish_train();
   // Returns the checkpoint that describes the copy after `portion`.
   Checkpoint checkpoint_after(const Portion& portion) const;
@@ -120,8 +122,10 @@ class Copier {
   Instant reported_at_;  // the last line about the comparison
   Changes changes_;
   std::vector<Transaction> train_;
-  size_t unanswered_ = 0;     // of train_
-  size_t longest_train_ = 2;  // twice the last success, so that a destination that reorders gets few useless requests
+  size_t unanswered_ = 0;  // of train_
+  // At most twice the transactions that the last train wrote, so that a destination that reorders or refuses
+  // transactions gets few useless requests.
+  size_t longest_train_ = 2;
   std::unique_ptr<client::ViewWatch> watch_;  // null during a comparison
   client::Revision watched_from_ = 0;         // the start of watch_
   client::Revision received_ = 0;             // the copy and changes_ add up to the source at this revision

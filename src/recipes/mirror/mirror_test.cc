@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <deque>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -196,6 +197,34 @@ TEST_F(MirrorTest, FitsTheLimitsOfBothClusters) {
   fill(100, 500);
   EXPECT_EQ(run({.once = true}).end, Result<>());
   EXPECT_TRUE(verify().value().equal());
+}
+
+TEST_F(MirrorTest, BacklogOfDividedRevisionsShowsProgress) {
+  constexpr client::LeaseId kLeases = 4;
+  for (int key = 0; key < 200 * kLeases; ++key) source_.put("/a/" + std::to_string(key), "", 1 + key % kLeases);
+  copy_.set_limits({.operations = 128});
+  const Process& mirror = run();
+  const client::Revision before = source_.revision();
+  for (client::LeaseId lease = 1; lease <= kLeases; ++lease) source_.end_lease(lease);
+  std::set<client::Revision> reported;
+  loop_.run_until([&] {
+    reported.insert(mirror.mirror->progress().revision - before);
+    return reported.contains(kLeases);
+  });
+  EXPECT_THAT(reported, testing::ElementsAre(0, 1, 2, 3, 4));
+}
+
+TEST_F(MirrorTest, RateLimitShortensTheTrainWithoutAnError) {
+  const Process& mirror = run();
+  source_.hold_history(true);
+  for (int i = 0; i < 20; ++i) source_.put("/a/busy", std::to_string(i));
+  copy_.fail_next("Txn", client::Fault::None);
+  copy_.fail_next("Txn", client::Fault::RateLimit);
+  source_.hold_history(false);
+  settle();
+  EXPECT_EQ(checkpoint().revision, source_.revision());
+  EXPECT_EQ(mirror.mirror->progress().changes, 20u);
+  EXPECT_THAT(mirror.log, testing::Not(HasSubstr("too many requests")));
 }
 
 TEST_F(MirrorTest, NamesAKeyThatCannotFitAndGoesOnOnceItIsGone) {
