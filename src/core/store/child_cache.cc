@@ -32,16 +32,16 @@ void ChildCache::invalidate(std::string_view path, Revision revision) {
   if (parents_.empty()) return;
   Parent* const parent = parent_at(path.substr(0, path.rfind('/') + 1));
   if (parent == nullptr) return;
-  const auto discard_before = [&](Segments::iterator next) {
+  const auto discard_segment_ending_at = [&](Segments::iterator next) {
     Segment& segment = std::prev(next)->second;
     segment.changed = revision;
     set_names(*parent, segment, std::nullopt);
   };
   const auto next = parent->segments.upper_bound(path);
-  discard_before(next);
+  discard_segment_ending_at(next);
   // An implied child "x" is listed at "x/", and a segment that begins at "x-1" lies between the two positions.
   if (next != parent->segments.end() && next->first.starts_with(path)) {
-    discard_before(parent->segments.upper_bound(std::string(path) + '/'));
+    discard_segment_ending_at(parent->segments.upper_bound(std::string(path) + '/'));
   }
 }
 

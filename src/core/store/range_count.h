@@ -1,6 +1,6 @@
 // RangeCount: counts the keys that a range had at a revision, because etcd's `count` ignores `limit` (core S5).
 //
-// The index counts the present. For the past, there are three sources, in this order:
+// The index counts the present. For the past, step 1 narrows the range, and step 2 or 3 counts the rest:
 //   1. An earlier page of the same list has left its count, so only the keys between the two pages are unknown.
 //   2. The index counts every subtree in which no key was created or deleted since, and visits only the other leaves.
 //   3. If there are many such leaves and the revision is recent, reverting the changes of the history costs less.

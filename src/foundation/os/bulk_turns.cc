@@ -21,7 +21,7 @@ void BulkTurns::schedule(env::Loop& loop) {
   loop.post([this, &loop, posted = loop.now()] { run(loop, loop.now() - posted); });
 }
 
-// env::Turns runs at most 16 slices in a turn, which would starve the output of a loop with long turns.
+// env::Turns is not used, because its limit of 16 slices in a turn would starve the output of a loop with long turns.
 void BulkTurns::run(env::Loop& loop, Duration waited) {
   const Instant end = loop.now() + std::clamp<Duration>(waited, milliseconds(1), milliseconds(50));
   do {

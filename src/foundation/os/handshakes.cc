@@ -68,8 +68,8 @@ void Handshakes::schedule() {
   loop_.post([self = self_.lock(), posted = loop_.now()] { self->begin_some(self->loop_.now() - posted); });
 }
 
-// The client's certificate and its first requests later cost about five times as much as this step. So with an eighth,
-// new clients get about half of a busy loop, and the turns do not grow longer and longer.
+// This step gets an eighth of the time of the loop's other work. A client's certificate and first requests later cost
+// about five times as much, so new clients get about half of a busy loop, and the turns do not grow longer and longer.
 void Handshakes::begin_some(Duration waited) {
   const Instant end = loop_.now() + std::clamp<Duration>(waited / 8, milliseconds(2), milliseconds(20));
   while (!queue_.empty()) {

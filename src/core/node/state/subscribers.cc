@@ -216,7 +216,7 @@ void Subscribers::close_gap(Subscriber& subscriber) {
 
 // ---- Sending ------------------------------------------------------------------------------------
 
-// The tails are first, so that each loop has a change before a client has the reply to it. Replies precede events,
+// Publishes first, so that every loop can see a change before its writer gets the reply. Replies precede events,
 // because the first loop that is woken starts soonest.
 void Subscribers::flush() {
   publish();

@@ -80,7 +80,7 @@ class Subscribers {
     uint64_t interests = 0;           // calls of wake_for() and wake_also_for()
     ChangePosition sent = 0;          // earlier batches were put into `outbox`
     bool has_watched_change = false;  // from `sent` on
-    std::shared_ptr<PageTail> tail;   // is open and begins at `sent`; null if `sent` is `end_`
+    std::shared_ptr<PageTail> tail;   // is open and begins at `sent`; null until publish() sends one
     store::Revision missed_from{0};   // first revision that was dropped because of a full backlog; 0: none
     store::Revision missed_to{0};
   };

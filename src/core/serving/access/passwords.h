@@ -28,7 +28,7 @@ class MatchedPasswords {
   void add(const std::string& proof);
 
  private:
-  static constexpr size_t kMaxProofs = 10'000;  // a further proof replaces all others
+  static constexpr size_t kMaxProofs = 10'000;  // a full set is emptied
 
   std::set<std::string> proofs_;
 };
@@ -52,7 +52,7 @@ class Passwords {
     std::string user;
     std::string hash;  // empty: matches no password, but takes the usual time
   };
-  // A password that was verified for this account before is accepted or rejected at once.
+  // A password that was verified for this account before is accepted or rejected at once, unless its queue is full.
   void verify(std::string_view remote, std::string password, Account account, Function<void(Result<bool>)> done);
 
  private:
