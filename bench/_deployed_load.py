@@ -16,7 +16,8 @@ import machines
 
 Figures = dict[str, float]
 
-STATE_LOOP_BUSY = 'witan_loop_busy_seconds_total{loop="state"}'
+LOOPS = ("state", "consensus", "api-0")
+COUNTED_BYTES = "etcd_mvcc_db_total_size_in_bytes"  # data and history
 
 
 def build() -> pathlib.Path:
@@ -32,7 +33,7 @@ class Phase:
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
-        self.state_loop_s = self._state_loop_s()
+        self.metrics = self._leader_metrics()
         for pid in self._living():
             pathlib.Path(f"/proc/{pid}/clear_refs").write_text("5")  # resets the peak of resident memory
         self.resident = {pid: _servers.resident_memory(pid) for pid in self._living()}
@@ -41,17 +42,28 @@ class Phase:
     def _living(self) -> list[int]:
         return [member.process.pid for member in self.cluster.members if member.process.returncode is None]
 
-    def _state_loop_s(self) -> float:
-        """The busy time of the leader's state loop; 0 for other servers than Witan."""
-        return self.cluster.metrics(self.cluster.members[0])[STATE_LOOP_BUSY] if isinstance(self.cluster, Witan) else 0
+    def _leader_metrics(self) -> Figures:
+        """Empty for other servers than Witan."""
+        return self.cluster.metrics(self.cluster.members[0]) if isinstance(self.cluster, Witan) else {}
+
+    def _leader_figures(self, operations: float) -> Figures:
+        """The busy time of the leader's loops for one operation, and the leader's memory at the end of the phase."""
+        metrics = self._leader_metrics()
+        if not metrics:
+            return {}
+        figures = {"counted_mib": metrics[COUNTED_BYTES] / 2**20,
+                   "resident_mib": _servers.resident_memory(self.cluster.members[0].process.pid) / 2**20}
+        for loop in LOOPS:
+            busy = f'witan_loop_busy_seconds_total{{loop="{loop}"}}'
+            figures[f"{loop}_us"] = (metrics[busy] - self.metrics[busy]) / operations * 1e6
+        return figures
 
     def end(self, reported: Figures) -> Figures:
         """Times are for one operation. CPU time is the sum of all members, and memory that of the largest."""
         cpu_s = sum(_servers.cpu_seconds(pid) - self.cpu_s[pid] for pid in self._living())
-        return reported | {
+        return reported | self._leader_figures(reported["ops"]) | {
             "rate": reported["ops"] / reported["seconds"],
             "cpu_us": cpu_s / reported["ops"] * 1e6,
-            "state_loop_us": (self._state_loop_s() - self.state_loop_s) / reported["ops"] * 1e6,
             "peak_mib": max(map(_servers.peak_memory, self._living())) / 2**20,
             "further_mib": max(_servers.peak_memory(pid) - self.resident[pid] for pid in self._living()) / 2**20,
         }

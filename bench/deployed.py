@@ -22,7 +22,7 @@ from _figures import number
 
 BUDGET_MIB = 256
 IDENTITIES = 100
-ZOOKEEPER_WARM_UP = "40s"  # for Java's compiler
+ZOOKEEPER_WARM_UP = "90s"  # for Java's compiler, which shares the cores with three busy servers
 
 
 @dataclasses.dataclass
@@ -63,6 +63,7 @@ def znodes(setup: Setup) -> Iterator[Row]:
                               ("subtrees", "getChildren of 10,000 with subtrees", "≥ 1.5"),
                               ("mix", "inserts of an aged ClickHouse-shaped mix", "≥ 3")):
         yield Row(f"{name} a second, to ZooKeeper", ours[phase]["rate"], theirs[phase]["rate"], goal)
+        yield Row("CPU µs for each of them, to ZooKeeper", ours[phase]["cpu_us"], theirs[phase]["cpu_us"])
 
 
 def kubernetes(setup: Setup) -> Iterator[Row]:
@@ -76,6 +77,9 @@ def kubernetes(setup: Setup) -> Iterator[Row]:
                                    ("paced", "cpu_us", "at 200 writes a second: CPU µs of a write", "≤ 0.3"),
                                    ("paced", "peak_mib", "at 200 writes a second: resident MiB", "")):
         yield Row(f"Kubernetes' mix {name}, to etcd", ours[phase][key], theirs[phase][key], goal)
+    for phase, name in (("paced", "at 200 writes a second"), ("flat out", "flat out")):
+        yield Row(f"Kubernetes' mix {name}: the leader's resident MiB, to its data and history",
+                  ours[phase]["resident_mib"], ours[phase]["counted_mib"])
 
 
 def registry(setup: Setup) -> Iterator[Row]:
@@ -103,6 +107,8 @@ def storm(setup: Setup) -> Iterator[Row]:
         yield Row(f"{name}: dials, to clients", found["dials"], found["ops"], "≤ 1.1")
         yield Row(f"{name}: lost leases", found["lost_leases"], goal="0")
         yield Row(f"{name}: seconds until all watches resume", found["all_back_s"])
+        arrivals = found["ops"] / 2  # at each of the two survivors
+        yield Row(f"{name}: further KiB of a survivor for each client", found["further_mib"] * 1024 / arrivals)
 
 
 def threads(setup: Setup) -> Iterator[Row]:
@@ -116,8 +122,10 @@ def threads(setup: Setup) -> Iterator[Row]:
                 os.sched_setscheduler(int(thread.name), os.SCHED_FIFO, os.sched_param(1))
             found[count] = _deployed_load.run(cluster, "kubernetes")["flat out"]
     yield Row("the state loop's CPU µs for a write with 63 API threads, to one thread",
-              found[63]["state_loop_us"], found[1]["state_loop_us"], "≤ 1.3")
+              found[63]["state_us"], found[1]["state_us"], "≤ 1.3")
     yield Row("the same for the members' whole CPU time", found[63]["cpu_us"], found[1]["cpu_us"])
+    yield Row("with one API thread: the consensus loop's CPU µs for a write", found[1]["consensus_us"])
+    yield Row("with one API thread: that thread's CPU µs for a write", found[1]["api-0_us"])
 
 
 def distance(setup: Setup) -> Iterator[Row]:

@@ -30,6 +30,8 @@ from waiting import eventually
 
 # Starts a write, and calls its argument when the write is acknowledged.
 Writer = Callable[[Callable[[], None]], None]
+# Milliseconds, by row and by server.
+Figures = dict[str, dict[str, float]]
 
 WRITE_INTERVAL_S = 0.01
 STARVED_FOR_S = 20
@@ -137,15 +139,9 @@ def measure(cluster: Any, rounds: int) -> Iterator[tuple[str, float]]:
         yield f"pause when the leader is {name}", statistics.median(pauses)
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rounds", type=int, default=5, help="of each pause (default 5)")
-    parser.add_argument("--newest-etcd", metavar="PROGRAM", type=_requests.etcd_program, help="in place of Debian's")
-    parser.add_argument("--folder", help="for the data (default: that of temporary files)")
-    parser.add_argument("--json", action="store_true", help="print JSON")
-    options = parser.parse_args()
-    logging.disable()
-    rows: dict[str, dict[str, float]] = {}
+def run_all(options: argparse.Namespace) -> Figures:
+    """Measures each server once, on a new cluster."""
+    rows: Figures = {}
     with tempfile.TemporaryDirectory(dir=options.folder) as name:
         folder = pathlib.Path(name)
         clusters: dict[str, Any] = {
@@ -159,14 +155,31 @@ def main() -> None:
                 for row, figure in measure(cluster, options.rounds):
                     _servers.progress(f"{server}: {row}: {figure:.1f} ms")
                     rows.setdefault(row, {})[server] = figure
+    return rows
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--runs", type=int, default=3, help="on new clusters (default 3)")
+    parser.add_argument("--rounds", type=int, default=5, help="of each pause in a run (default 5)")
+    parser.add_argument("--newest-etcd", metavar="PROGRAM", type=_requests.etcd_program, help="in place of Debian's")
+    parser.add_argument("--folder", help="for the data (default: that of temporary files)")
+    parser.add_argument("--json", action="store_true", help="print JSON")
+    options = parser.parse_args()
+    logging.disable()
+    runs = [run_all(options) for _ in range(options.runs)]
+    medians = {row: {server: statistics.median(run[row][server] for run in runs) for server in figures}
+               for row, figures in runs[0].items()}
     _servers.progress("")
     if options.json:
-        print(json.dumps(rows))
+        print(json.dumps(medians))
         return
-    print(f"{_servers.machine()}\n\n| median, ms | etcd | ZooKeeper | Witan | ratio to etcd |\n|---|--:|--:|--:|--:|")
-    for row, figures in rows.items():
+    print(f"{_servers.machine()}\n")
+    print(f"| median of {options.runs}, ms | etcd | ZooKeeper | Witan | ratio to etcd | range |\n|---|{'--:|' * 5}")
+    for row, figures in medians.items():
         cells = " | ".join(f"{figure:,.1f}" for figure in figures.values())
-        print(f"| {row} | {cells} | {figures['Witan'] / figures['etcd']:.3f} |")
+        ratios = [run[row]["Witan"] / run[row]["etcd"] for run in runs]
+        print(f"| {row} | {cells} | {statistics.median(ratios):.3f} | {min(ratios):.3f} to {max(ratios):.3f} |")
 
 
 if __name__ == "__main__":

@@ -13,7 +13,7 @@ const (
 	table, topics            = "/registry/table", "/registry/topics"
 )
 
-var warmUp = flag.Duration("warm-up", 2*time.Second, "how long the mix of znodes runs before it is measured")
+var warmUp = flag.Duration("warm-up", 2*time.Second, "how long the loads of znodes run before they are measured")
 
 // Creates the root of the application's rights, and returns a session of the application.
 func firstSession() *session {
@@ -128,12 +128,17 @@ func znodes() {
 			check(found == expected, "%s has %d children", path, found)
 		})}
 	}
-	mix(*warmUp)
-	for range 3 {
-		phase("mix", func() figures { return mix(3 * time.Second) })
+	round := func(label string) {
+		phase(label+"mix", func() figures { return mix(3 * time.Second) })
 		replicas[leader].call(zkSync, table)
-		phase("leaves", func() figures { return lists(table+"/parts", childCount+replicaCount) })
-		phase("subtrees", func() figures { return lists(topics, childCount) })
+		phase(label+"leaves", func() figures { return lists(table+"/parts", childCount+replicaCount) })
+		phase(label+"subtrees", func() figures { return lists(topics, childCount) })
+	}
+	for began := time.Now(); time.Since(began) < *warmUp; {
+		round("warming up: ")
+	}
+	for range 3 {
+		round("")
 	}
 	check(slices.Equal(replicas[leader].sortedChildren(topics), topicNames), "the names of the topics")
 }
