@@ -25,6 +25,9 @@ from waiting import eventually
 CLIENT_ADDRESSES = "10.10.0.0/16"  # hostOf() in deployed/connections.go
 DEBIAN_ETCD = "/usr/bin/etcd"
 ZOOKEEPER_STATUS_PORT = 2182
+# ZooKeeper is warm when Java's compilers have taken less than this share of its CPU time in a round of the load. A
+# fixed time is too short on a slow machine, because the compilers share the cores with three busy servers.
+WARM_COMPILER_SHARE = 0.05
 
 
 @dataclasses.dataclass
@@ -54,6 +57,10 @@ class Cluster:
     def leads(self, member: Any) -> bool:
         """Raises OSError or KeyError while the member starts."""
         return self.metrics(member)["etcd_server_is_leader"] == 1
+
+    def is_warm(self) -> bool:
+        """Called after each round of a load, until the result is true."""
+        return True
 
     def put_leader_first(self) -> None:
         leaders = eventually(lambda: list(filter(self.leads, self.members)), 180, "there is no leader",
@@ -126,7 +133,28 @@ class Etcd(Original):
         member.start(shlex.join([self.setup.etcd_program, *(f"--{name}={text}" for name, text in flags.items())]))
 
 
+def compiler_seconds(pid: int) -> float:
+    """The CPU time of the threads that compile the code of a Java process."""
+    nanoseconds = 0
+    for thread in pathlib.Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has ended
+            if "Compiler" in (thread / "comm").read_text():
+                nanoseconds += int((thread / "schedstat").read_text().split()[0])
+    return nanoseconds / 1e9
+
+
 class ZooKeeper(Original):
+    _compiler_s = _cpu_s = 0.0  # at the last call of is_warm()
+
+    def is_warm(self) -> bool:
+        pids = [member.process.pid for member in self.members]
+        compiler_s, cpu_s = sum(map(compiler_seconds, pids)), sum(map(_servers.cpu_seconds, pids))
+        if compiler_s == 0:
+            raise SystemExit("the threads of Java's compilers were not found, so the end of the warm-up is unknown")
+        share = (compiler_s - self._compiler_s) / (cpu_s - self._cpu_s)
+        self._compiler_s, self._cpu_s = compiler_s, cpu_s
+        return bool(share < WARM_COMPILER_SHARE)
+
     def start(self, member: Any) -> None:
         lines = [f"dataDir={member.folder}", "tickTime=2000", "initLimit=20", "syncLimit=10", "sslQuorum=true",
                  f"secureClientPort={recommended.ZOOKEEPER_PORT}", f"clientPort={ZOOKEEPER_STATUS_PORT}",

@@ -78,7 +78,10 @@ def run(cluster: Cluster, load: str, *flags: str) -> dict[str, Figures]:
     _servers.progress(title)
     rounds: dict[str, list[Figures]] = {}
     for line in map(json.loads, child.stdout):
-        if "begin" in line:
+        answer = ""
+        if "ask" in line:
+            answer = str(cluster.is_warm())
+        elif "begin" in line:
             _servers.progress(f"{title}: {line['begin']}")
             phase = Phase(cluster)
         elif "kill" in line:
@@ -86,7 +89,7 @@ def run(cluster: Cluster, load: str, *flags: str) -> dict[str, Figures]:
         else:
             name = line.pop("end")
             rounds.setdefault(name, []).append(phase.end(line))
-        print(file=child.stdin, flush=True)
+        print(answer, file=child.stdin, flush=True)
     if child.wait() != 0:
         logs = "".join(f"\n{member.name}:\n{member.log()[-2000:]}" for member in cluster.members)
         raise SystemExit(f"{title} failed, and its reason is above. The members' logs end with:{logs}")

@@ -22,7 +22,6 @@ from _figures import number
 
 BUDGET_MIB = 256
 IDENTITIES = 100
-ZOOKEEPER_WARM_UP = "90s"  # for Java's compiler, which shares the cores with three busy servers
 
 
 @dataclasses.dataclass
@@ -58,7 +57,7 @@ def pages(setup: Setup) -> Iterator[Row]:
 def znodes(setup: Setup) -> Iterator[Row]:
     ours = on_witan(setup, "znodes")
     with new_network(setup) as network:
-        theirs = _deployed_load.run(ZooKeeper(network, setup), "znodes", "-warm-up", ZOOKEEPER_WARM_UP)
+        theirs = _deployed_load.run(ZooKeeper(network, setup), "znodes")
     for phase, name, goal in (("leaves", "getChildren of 10,000 leaves", "≥ 1.5"),
                               ("subtrees", "getChildren of 10,000 with subtrees", "≥ 1.5"),
                               ("mix", "inserts of an aged ClickHouse-shaped mix", "≥ 3")):
@@ -107,6 +106,7 @@ def storm(setup: Setup) -> Iterator[Row]:
         yield Row(f"{name}: dials, to clients", found["dials"], found["ops"], "≤ 1.1")
         yield Row(f"{name}: lost leases", found["lost_leases"], goal="0")
         yield Row(f"{name}: seconds until all watches resume", found["all_back_s"])
+        yield Row(f"{name}: the members' CPU µs for each client", found["cpu_us"])
         arrivals = found["ops"] / 2  # at each of the two survivors
         yield Row(f"{name}: further KiB of a survivor for each client", found["further_mib"] * 1024 / arrivals)
 

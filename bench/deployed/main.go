@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"os"
 	"runtime/debug"
+	"strings"
 	"time"
 )
 
@@ -41,10 +42,10 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// Sends a line to the script, and waits until the script has acted.
-func tell(line figures) {
+// Sends a line to the script, and returns the script's answer after the script has acted.
+func tell(line figures) string {
 	fmt.Println(string(must(json.Marshal(line))))
-	must(stdin.ReadString('\n'))
+	return strings.TrimSpace(must(stdin.ReadString('\n')))
 }
 
 // Measures `work`. The script takes the medians of all phases with the same name.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -12,8 +11,6 @@ const (
 	childCount, replicaCount = 10_000, 48
 	table, topics            = "/registry/table", "/registry/topics"
 )
-
-var warmUp = flag.Duration("warm-up", 2*time.Second, "how long the loads of znodes run before they are measured")
 
 // Creates the root of the application's rights, and returns a session of the application.
 func firstSession() *session {
@@ -134,7 +131,7 @@ func znodes() {
 		phase(label+"leaves", func() figures { return lists(table+"/parts", childCount+replicaCount) })
 		phase(label+"subtrees", func() figures { return lists(topics, childCount) })
 	}
-	for began := time.Now(); time.Since(began) < *warmUp; {
+	for isWarm := false; !isWarm; isWarm = tell(figures{"ask": "is warm"}) == "True" {
 		round("warming up: ")
 	}
 	for range 3 {
