@@ -80,6 +80,7 @@ class Year:
         for name, process, margins in processes:
             now = usage(process)
             findings += year_history.growth(name, self.first_usage.setdefault(name, now), now, margins)
+            findings += year_history.overgrown_pools(name, now)
         assert not findings, "\n".join(findings[:10])
         site.say(f"all work has resumed after {needed_s:.0f} s (slowest: {slowest}); {len(records)} records are right")
 

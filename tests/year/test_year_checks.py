@@ -3,7 +3,7 @@
 import itertools
 
 import year_events
-from year_history import MARGINS, growth, lost_writes, repetitions, wrong_holders
+from year_history import MARGINS, POOL_LIMITS, growth, lost_writes, overgrown_pools, repetitions, wrong_holders
 from year_operator import CAUSES
 from year_work import RESUME_S
 
@@ -43,6 +43,12 @@ def test_growth_beyond_a_margin_is_found():
     assert not growth("a", first, MARGINS, MARGINS)
     for unit, margin in MARGINS.items():
         assert growth("a", first, first | {unit: margin + 1}, MARGINS)
+
+
+def test_pool_beyond_its_limit_is_found():
+    assert not overgrown_pools("a", POOL_LIMITS)
+    for pool, limit in POOL_LIMITS.items():
+        assert overgrown_pools("a", POOL_LIMITS | {pool: limit + 1})
 
 
 def test_each_seed_has_every_event_in_an_order_of_its_own():

@@ -18,6 +18,10 @@ import itertools
 MARGINS = {"threads": 12, "descriptors": 24, "MiB": 16}
 # A member also stores the data, and may have all clients after a restart of the others.
 MEMBER_MARGINS = {"threads": 12, "descriptors": 150, "MiB": 128}
+# These pools of the library keep the threads of their busiest moment, so they are judged by their limits, and do not
+# count as "threads". A messenger with four methods has 8 threads for each, and two for its loop. A participant has
+# `throttle` + 8.
+POOL_LIMITS = {"witan-serve": 4 * 8 + 2, "witan-replicas": 10 + 8}
 
 
 def is_taken_back(record, taken_back):
@@ -63,3 +67,7 @@ def wrong_holders(records):
 def growth(name, first, now, margins):
     return [f"{name} has grown from {first[unit]} to {now[unit]} {unit}" for unit, margin in margins.items()
             if now[unit] > first[unit] + margin]
+
+
+def overgrown_pools(name, now):
+    return [f"{name} has {now[pool]} threads {pool}" for pool, limit in POOL_LIMITS.items() if now[pool] > limit]

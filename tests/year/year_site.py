@@ -9,6 +9,7 @@
 No supervisor restarts a program, so the test fails if a program ends by itself.
 """
 
+import contextlib
 import dataclasses
 import json
 import pathlib
@@ -18,6 +19,8 @@ import subprocess
 import sys
 import threading
 import time
+
+from year_history import POOL_LIMITS
 
 import harness
 import releases
@@ -41,11 +44,19 @@ def function_call(name):
     return f"""--tag fn:jobs.{name} '{{"function":"jobs.{name}"}}'"""
 
 
+def thread_names(process):
+    for thread in pathlib.Path(f"/proc/{process.pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has just ended
+            yield (thread / "comm").read_text().strip()
+
+
 def usage(process):
     status = pathlib.Path(f"/proc/{process.pid}/status").read_text()
-    threads, memory_kib = (int(re.search(rf"{name}:\s*(\d+)", status)[1]) for name in ("Threads", "RssAnon"))
+    memory_kib = int(re.search(r"RssAnon:\s*(\d+)", status)[1])
     descriptors = len(list(pathlib.Path(f"/proc/{process.pid}/fd").iterdir()))
-    return {"threads": threads, "descriptors": descriptors, "MiB": memory_kib // 1024}
+    names = list(thread_names(process))
+    pools = {pool: names.count(pool) for pool in POOL_LIMITS}
+    return {"threads": len(names) - sum(pools.values()), "descriptors": descriptors, "MiB": memory_kib // 1024} | pools
 
 
 @dataclasses.dataclass

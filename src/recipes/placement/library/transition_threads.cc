@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "client/library/signals_blocked.h"
+#include "foundation/os/loop.h"
 
 namespace witan::library {
 
@@ -51,6 +52,7 @@ void TransitionThreads::call_thread(std::unique_lock<std::mutex>& lock) {
 }
 
 void TransitionThreads::serve() {
+  os::name_this_thread("witan-replicas");
   std::unique_lock lock(mutex_);
   calling_ = false;
   while (!tasks_.empty() || !ending_) {
