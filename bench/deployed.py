@@ -22,6 +22,7 @@ from _figures import number
 
 BUDGET_MIB = 256
 IDENTITIES = 100
+CREDENTIALS = ("certificates", "one password")
 
 
 @dataclasses.dataclass
@@ -96,12 +97,19 @@ def registry(setup: Setup) -> Iterator[Row]:
     yield Row("the longest wait for DNS meanwhile, ms", 1000 * found["agents"]["longest_dns_s"])
 
 
+def storm_on(cluster: Witan, credentials: str, survivors: int) -> _deployed_load.Figures:
+    password = "" if credentials == "certificates" else cluster.grant("crowd", "--write=/registry/")["password"]
+    return _deployed_load.run(cluster, "storm", f"-password={password}", f"-survivors={survivors}")["death"]
+
+
+def threads_of(pid: int) -> list[int]:
+    return [int(thread.name) for thread in pathlib.Path(f"/proc/{pid}/task").iterdir()]
+
+
 def storm(setup: Setup) -> Iterator[Row]:
-    for credentials in ("certificates", "one password"):
+    for credentials in CREDENTIALS:
         with new_network(setup) as network:
-            cluster = Witan(network, setup)
-            password = "" if credentials == "certificates" else cluster.grant("crowd", "--write=/registry/")["password"]
-            found = _deployed_load.run(cluster, "storm", f"-password={password}")["death"]
+            found = storm_on(Witan(network, setup), credentials, survivors=2)
         name = f"a member's death, {credentials}"
         yield Row(f"{name}: dials, to clients", found["dials"], found["ops"], "≤ 1.1")
         yield Row(f"{name}: lost leases", found["lost_leases"], goal="0")
@@ -111,6 +119,25 @@ def storm(setup: Setup) -> Iterator[Row]:
         yield Row(f"{name}: further KiB of a survivor for each client", found["further_mib"] * 1024 / arrivals)
 
 
+def arrivals(setup: Setup) -> Iterator[Row]:
+    """One survivor's half of the storm. Real clients have their own machines, so here they may not use the one core
+    that the members share."""
+    cores = os.sched_getaffinity(0)
+    members_core = {min(cores)}
+    for credentials in CREDENTIALS:
+        with new_network(setup) as network:
+            cluster = Witan(network, setup)
+            for member in cluster.members:
+                for thread in threads_of(member.process.pid):
+                    os.sched_setaffinity(thread, members_core)
+            os.sched_setaffinity(0, cores - members_core)  # the load inherits this
+            found = storm_on(cluster, credentials, survivors=1)
+            os.sched_setaffinity(0, cores)
+        name = f"{found['ops']:,} clients arrive at a member with one core, {credentials}"
+        yield Row(f"{name}: lost leases", found["lost_leases"], goal="0")
+        yield Row(f"{name}: seconds until all watches resume", found["all_back_s"])
+
+
 def threads(setup: Setup) -> Iterator[Row]:
     """Loops share threads, so the kernel knows no CPU time of a loop. But the busy time of the state loop is its CPU
     time if nothing preempts the leader's threads, which the scheduling policy FIFO ensures."""
@@ -118,8 +145,8 @@ def threads(setup: Setup) -> Iterator[Row]:
     for count in (1, 63):
         with new_network(setup) as network:
             cluster = Witan(network, setup, f"--api-threads {count}")
-            for thread in pathlib.Path(f"/proc/{cluster.members[0].process.pid}/task").iterdir():
-                os.sched_setscheduler(int(thread.name), os.SCHED_FIFO, os.sched_param(1))
+            for thread in threads_of(cluster.members[0].process.pid):
+                os.sched_setscheduler(thread, os.SCHED_FIFO, os.sched_param(1))
             found[count] = _deployed_load.run(cluster, "kubernetes")["flat out"]
     yield Row("the state loop's CPU µs for a write with 63 API threads, to one thread",
               found[63]["state_us"], found[1]["state_us"], "≤ 1.3")
@@ -135,7 +162,7 @@ def distance(setup: Setup) -> Iterator[Row]:
 
 
 PARTS: dict[str, Callable[[Setup], Iterator[Row]]] = {
-    part.__name__: part for part in (locks, pages, znodes, kubernetes, registry, storm, threads, distance)
+    part.__name__: part for part in (locks, pages, znodes, kubernetes, registry, storm, arrivals, threads, distance)
 }
 
 

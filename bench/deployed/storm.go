@@ -14,13 +14,14 @@ import (
 )
 
 const (
-	clientCount, ttlSeconds = 5000, 15
-	watchedKey              = "/registry/config"
+	clientsPerSurvivor, ttlSeconds = 2500, 15
+	watchedKey                     = "/registry/config"
 )
 
 var password = flag.String("password", "", "of the user `crowd`; without it, the storm's clients have a certificate")
+var survivors = flag.Int("survivors", 2, "the number of members at which the storm's clients arrive: 1 or 2")
 
-// Clients behind a load balancer, which sends all to one follower, and after its death to the other two members.
+// Clients behind a load balancer, which sends all to one follower, and after its death to the survivors.
 type crowd struct {
 	hasDied                                 atomic.Bool
 	dials, events, endedWatches, lostLeases atomic.Int64
@@ -31,7 +32,7 @@ func (c *crowd) connect(client int, config etcd.Config) *etcd.Client {
 		member := follower
 		if c.hasDied.Load() {
 			c.dials.Add(1)
-			member = []int{leader, otherFollower}[client%2]
+			member = []int{otherFollower, leader}[client%*survivors]
 		}
 		return dialer(client).DialContext(dialing, "tcp", address(member, etcdPort))
 	}
@@ -67,8 +68,9 @@ func (c *crowd) keepLease(client *etcd.Client) {
 	}()
 }
 
-// Kills the member of 5,000 clients, which each have a connection, a watch and a lease.
+// Kills the member of all clients, which each have a connection, a watch and a lease.
 func storm() {
+	clientCount := clientsPerSurvivor * *survivors
 	endpoints := []string{fmt.Sprint("https://", *clusterName, ":", etcdPort)}
 	config := etcd.Config{Endpoints: endpoints, TLS: security("app"), Logger: zap.NewNop()}
 	if *password != "" {
@@ -88,7 +90,7 @@ func storm() {
 		stopBystander := every(20*time.Millisecond, func() { must(admin.Put(ctx, "/registry/bystander", "")) })
 		tell(figures{"kill": follower})
 		must(admin.Put(ctx, watchedKey, newValue(2048)))
-		complete := await(func() bool { return c.events.Load() == clientCount })
+		complete := await(func() bool { return c.events.Load() == int64(clientCount) })
 		check(complete, "%d watches got the event, and %d ended", c.events.Load(), c.endedWatches.Load())
 		result := figures{"ops": clientCount, "all_back_s": time.Since(death).Seconds()}
 		stopBystander() // its times would mostly measure the busy scheduler of this program
