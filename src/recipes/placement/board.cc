@@ -223,20 +223,28 @@ void Board::update_holder_timeout(PartitionId partition, const Comparison& compa
   if (!had_expired || now_ < *entry.skips_at) timers_.emplace(*entry.skips_at, partition);
 }
 
+// Each replica has its own pause, which begins when decide() first asks for its repetition. A pause of the partition
+// would not begin again while another replica waits for the throttle. A replica would then be restarted before the
+// primary can admit its copy, again and again.
 std::vector<Directive> Board::due_orders(PartitionId partition, const PartitionView& view) {
-  std::optional<Instant>& repeats_at = entries_[partition].repeats_at;
-  std::vector<Directive> orders = decide(definition_, view.input);
-  if (std::ranges::none_of(orders, &Directive::repeats_copy)) {
-    if (repeats_at) timers_.erase({*repeats_at, partition});
-    repeats_at.reset();
-    return orders;
+  std::vector<Repetition>& repetitions = entries_[partition].repetitions;
+  const std::vector<Repetition> earlier = std::exchange(repetitions, {});
+  for (const Repetition& each : earlier) timers_.erase({each.due_at, partition});
+  std::vector<Directive> due;
+  for (const Directive& order : decide(definition_, view.input)) {
+    if (order.repeats_copy) {
+      const std::string& id = view.members[order.candidate]->id;
+      const auto known = std::ranges::find(earlier, id, &Repetition::id);
+      const Instant due_at = known != earlier.end() ? known->due_at : now_ + kRepeatCopyAfter;
+      repetitions.push_back({id, due_at});
+      if (now_ < due_at) {
+        timers_.emplace(due_at, partition);
+        continue;
+      }
+    }
+    due.push_back(order);
   }
-  if (!repeats_at) {
-    repeats_at = now_ + kRepeatCopyAfter;
-    timers_.emplace(*repeats_at, partition);
-  }
-  if (now_ < *repeats_at) std::erase_if(orders, [](const Directive& order) { return order.repeats_copy; });
-  return orders;
+  return due;
 }
 
 // Fills up to `replicas` places, in this order: participants of the target that have a replica or are owners already,

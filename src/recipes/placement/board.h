@@ -18,6 +18,7 @@
 #include <deque>
 #include <optional>
 #include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -55,6 +56,11 @@ struct PlanJob {
 // A partition gets one step at a time: the next one follows after its owners have changed, or after forget().
 class Board {
  public:
+  // A replica that serves without being a holder, and so must copy again.
+  struct Repetition {
+    std::string id;  // of the participant
+    Instant due_at;  // the end of the pause
+  };
   // A partition, with the board's own notes.
   struct Entry : Partition {
     // One replica as it is counted in Member, so that the next examination can subtract the replica again.
@@ -68,12 +74,12 @@ class Board {
     std::vector<Load> loads;
     std::vector<std::pair<MemberRef, Urgency>> wants;  // in Member::waiting
     uint64_t step = 0;                                 // of the undecided step; 0: none
-    std::optional<Instant> repeats_at;                 // from then on, replicas that are no holders may copy again
-    std::optional<Instant> waits_since;                // for holders that a timeout may skip
-    std::optional<Instant> skips_at;                   // the end of that timeout
-    Amounts counted_weights{};                         // in Member::used of each of `loads`
-    bool holders_due = false;                          // the holders are to be stored
-    bool ceilings_due = false;                         // likewise
+    std::vector<Repetition> repetitions;
+    std::optional<Instant> waits_since;  // for holders that a timeout may skip
+    std::optional<Instant> skips_at;     // the end of that timeout
+    Amounts counted_weights{};           // in Member::used of each of `loads`
+    bool holders_due = false;            // the holders are to be stored
+    bool ceilings_due = false;           // likewise
     bool dirty = false;
   };
 
@@ -183,7 +189,7 @@ class Board {
   std::set<PartitionId> urgent_;                      // have an immediate order
   std::multiset<Want> ready_;                         // the next transition of each member below its throttle
   std::set<PartitionId> record_updates_;              // their owners or holders are to be stored
-  std::set<std::pair<Instant, PartitionId>> timers_;  // each Entry::repeats_at and skips_at after now_
+  std::set<std::pair<Instant, PartitionId>> timers_;  // each Repetition::due_at and Entry::skips_at after now_
   Instant now_;                                       // of the last review
   size_t pending_ = 0;                                // the sum of Member::pending
   size_t waiting_ = 0;                                // the size of all Member::waiting

@@ -220,6 +220,21 @@ TEST_F(HoldersTest, StrictMoveDropsAHolderOnlyAfterTheAdmissionOfItsSuccessor) {
   EXPECT_EQ(remove("b").error().code, Code::NotLeader);
 }
 
+// The throttle lets one replica change at a time, so the other one's repetition is still due when the first is back.
+TEST_F(HoldersTest, EachReplicaThatCopiesAgainHasItsOwnPause) {
+  begin({.replicas = 3, .total_throttle = 1, .strictness = kStrict}, "a");
+  prefer("abc");
+  for (const char* id : {"b", "c"}) start(id);
+  run();
+  run(seconds(1));
+  for (const char* id : {"b", "c"}) {
+    EXPECT_THAT(at(id).hops, ElementsAre("0 replica assigned", "0 offline stopped", "0 replica assigned")) << id;
+    EXPECT_TRUE(admit(ticket_of(id))) << id;
+  }
+  run();
+  EXPECT_EQ(record(), "1: abc/");
+}
+
 TEST_F(HoldersTest, HolderThatMissesItsDataIsPassedOverAndCopiesAfterAReset) {
   begin({.replicas = 2, .strictness = kStrict, .min_holders = 2}, "ab");
   for (const char* id : {"a", "b"}) crash(id);
