@@ -377,6 +377,13 @@ def test_bugs(tally):
             tally.add(f"planted bug {name}, by scenarios", scenario is not None)
             say(f"planted {name}: " + (f"seed {found[0]}: {', '.join(found[1])}" if found else "NOT FOUND by seeds"))
             tally.add(f"planted bug {name}, within {worlds_for(name)[0]} seeds", found is not None)
+            if found:
+                tally.add(f"seed {found[0]} without the planted bug {name}", passes_without_bug(name, found[0]))
+
+
+def passes_without_bug(name: str, seed: int) -> bool:
+    """A world that fails in any case has found a real bug, and proves nothing about the deliberate one."""
+    return project.passes([program("planted"), str(seed), "1", *worlds_for(name)[1]])
 
 
 def worlds_for(name):
