@@ -4,6 +4,7 @@ import argparse
 import json
 import random
 import subprocess
+import time
 
 import debian13
 import install
@@ -11,9 +12,11 @@ import project
 import python_package
 import stages
 import suites
+from accept_record import Record, Result
 from project import ROOT, Failed, say
 
 RELEASES = json.loads((ROOT / "tests/released/levels.json").read_text())
+RECORD = ROOT / "build" / "accept.json"
 
 # The marks of the black-box tests of each part.
 MARKS = {
@@ -48,6 +51,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("part", nargs="?", choices=PARTS, help="run only this part")
     parser.add_argument("name", nargs="?", help="run only tests whose name contains this text, such as a release; "
                                                 "for year: the seeds, such as 7,12")
+    parser.add_argument("--resume", action="store_true", help="leave out the parts that have passed on the same files")
 
 
 def build_release(commit: str) -> None:
@@ -89,32 +93,66 @@ def run_years(seeds: str | None, tally: suites.Tally) -> None:
     suites.run_pytest("tests", tally, marked="year", variables=variables)
 
 
-def command(options: argparse.Namespace) -> None:
-    tally = suites.Tally()
-    for part in [options.part] if options.part else PARTS:
-        if part == "code":
-            stages.run(stages.BEYOND_CI, options.name, tally)
-            continue
-        if part == "debian13":
-            debian13.run(options.name, tally)
-            continue
-        project.build("release", "witan_installable")
-        if part == "access":
-            run_access_tests(options.name, tally)
-            continue
-        if part in DELIVERY:
-            run_delivery_tests(part, options.name, tally)
-            continue
-        if part == "python":
-            suites.run_pytest("python", tally, name=options.name, variables=python_package.install())
-            continue
-        if part == "year":
-            run_years(options.name, tally)
-            continue
+def run_part(part: str, name: str | None, tally: suites.Tally) -> None:
+    if part == "code":
+        stages.run(stages.BEYOND_CI, name, tally)
+        return
+    if part == "debian13":
+        debian13.run(name, tally)
+        return
+    project.build("release", "witan_installable")
+    if part == "access":
+        run_access_tests(name, tally)
+    elif part in DELIVERY:
+        run_delivery_tests(part, name, tally)
+    elif part == "python":
+        suites.run_pytest("python", tally, name=name, variables=python_package.install())
+    elif part == "year":
+        run_years(name, tally)
+    else:
         if part == "upgrade":
-            for commit in [options.name] if options.name in RELEASES else RELEASES:
+            for commit in [name] if name in RELEASES else RELEASES:
                 build_release(commit)
-        suites.run_pytest("tests", tally, name=options.name, marked=MARKS[part])
-    if tally.total() == 0:
-        raise Failed(f"no test of this part has a name that contains {options.name}")
+        suites.run_pytest("tests", tally, name=name, marked=MARKS[part])
+
+
+def tally_of(part: str, name: str | None) -> suites.Tally:
+    """A part that cannot run, or in which no test has run, has failed. Neither stops the later parts."""
+    tally = suites.Tally()
+    try:
+        run_part(part, name, tally)
+    except (Failed, OSError, subprocess.SubprocessError) as failure:
+        say(str(failure))
+        tally.add(f"{part}: {str(failure)[: suites.REASON_CHARACTERS]}", False)
+    if not tally.passed and not tally.failures:
+        tally.add(f"{part}: no test" + (f" whose name contains {name}" if name else "") + " has run", False)
+    return tally
+
+
+def present_commit() -> str:
+    git = ("git", "-c", "safe.directory=*")
+    modified = ", modified" if project.output_of(*git, "status", "--porcelain") else ""
+    return project.output_of(*git, "rev-parse", "--short=8", "HEAD").strip() + modified
+
+
+def run_and_record(part: str, record: Record) -> suites.Tally:
+    started, commit, sources = time.monotonic(), present_commit(), suites.digest_of_sources()
+    tally = tally_of(part, None)
+    if sources != suites.digest_of_sources():
+        commit, sources = f"{commit}, edited meanwhile", ""
+    record.store(part, Result(commit, sources, not tally.failures, (time.monotonic() - started) / 60))
+    return tally
+
+
+def command(options: argparse.Namespace) -> None:
+    if options.name:  # a selection of tests says nothing about the whole part
+        stages.exit_with(tally_of(options.part, options.name))
+    record, tally = Record(RECORD), suites.Tally()
+    for part in [options.part] if options.part else PARTS:
+        if options.resume and record.has_passed(part, suites.digest_of_sources()):
+            say(f"the part {part} has already passed on these files")
+            continue
+        say(f"part {part}")
+        tally.merge(run_and_record(part, record))
+    print(record.table(PARTS), flush=True)
     stages.exit_with(tally)
