@@ -9,7 +9,9 @@ set(share "${CMAKE_INSTALL_DATADIR}")
 foreach(shell bash fish zsh)
   add_custom_command(OUTPUT witan.${shell} COMMAND witan completion ${shell} > witan.${shell} DEPENDS witan)
 endforeach()
-add_custom_target(witan_installable ALL DEPENDS witan.bash witan.fish witan.zsh witan_shared)
+add_custom_command(OUTPUT man1/witan.1 DEPENDS witan man_pages.py
+                   COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/man_pages.py" $<TARGET_FILE:witan> ${PROJECT_VERSION} man1)
+add_custom_target(witan_installable ALL DEPENDS witan.bash witan.fish witan.zsh man1/witan.1 witan_shared)
 
 file(RELATIVE_PATH program "${CMAKE_INSTALL_FULL_LIBEXECDIR}/witan" "${CMAKE_INSTALL_FULL_BINDIR}/witan")
 file(MAKE_DIRECTORY "${here}/links")
@@ -28,6 +30,7 @@ function(witan_install_program COMPONENT ZSH_FOLDER)
   install(FILES "${here}/witan.bash" DESTINATION "${share}/bash-completion/completions" RENAME witan ${part})
   install(FILES "${here}/witan.fish" DESTINATION "${share}/fish/vendor_completions.d" ${part})
   install(FILES "${here}/witan.zsh" DESTINATION "${share}/zsh/${ZSH_FOLDER}" RENAME _witan ${part})
+  install(DIRECTORY "${here}/man1" DESTINATION "${CMAKE_INSTALL_MANDIR}" ${part})
   # These programs are outside PATH, so that they do not hide an installed Consul, etcd or ZooKeeper.
   install(PROGRAMS "${here}/links/consul" "${here}/links/etcd" "${here}/links/witan"
                    "${PROJECT_SOURCE_DIR}/src/program/main/zkServer.sh"
@@ -56,7 +59,8 @@ set(part COMPONENT deb_server EXCLUDE_FROM_ALL)
 install(FILES witan.toml agent.toml DESTINATION "${share}/witan" ${part}) # debian/postinst copies them to /etc/witan
 install(FILES example.hcl DESTINATION /etc/witan/agent.d ${part})
 install(FILES witan.service witan-agent.service witan-archive.service DESTINATION lib/systemd/system ${part})
-install(FILES ../README.md ../CHANGELOG.md ../ARCHITECTURE.md ../STYLE.md DESTINATION "${CMAKE_INSTALL_DOCDIR}" ${part})
+install(FILES ../README.md ../CHANGELOG.md ../CONTRIBUTING.md ../ARCHITECTURE.md ../STYLE.md
+        DESTINATION "${CMAKE_INSTALL_DOCDIR}" ${part})
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/deploy/monitoring" DESTINATION "${share}/witan" ${part})
 foreach(library node-chart.js node-diff node-react) # the console contains their code
   install(FILES /usr/share/doc/${library}/copyright DESTINATION "${CMAKE_INSTALL_DOCDIR}" RENAME copyright.${library}

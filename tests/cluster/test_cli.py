@@ -378,6 +378,7 @@ def test_examples_of_the_help_run(recommended, app):
     count = 0
     for command in ("put", "get", "watch", "delete", "lock", "elect", "services"):
         text = subprocess.run([harness.require_witan(), command, "--help"], capture_output=True, text=True).stdout
+        text = text.replace("\\\n", "")
         for example in re.findall(r"^  (witan .*)$", text.partition("Examples:")[2], flags=re.M):
             host = recommended.operator if "--problems" in example else app
             done = host.execute("timeout", "2", "bash", "-c", example, code=None)

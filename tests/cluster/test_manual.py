@@ -29,7 +29,7 @@ def test_metrics_page_has_every_metric_of_a_running_member(make_consul):
 
 def test_command_line_page_has_every_command():
     page = (harness.REPOSITORY / "docs/reference/command-line.md").read_text()
-    own = re.findall(r"^  (\w+)", help_of().split("Subcommands:\n")[1].split("\n\n")[0], re.MULTILINE)
+    own = [command["name"] for command in generated_pages.help_of()["commands"]]
     consul = re.findall(r"^  (\w+(?: \w+)?)", help_of("consul"), re.MULTILINE)
     assert "serve" in own and "kv get" in consul
     commands = [f"witan {name}" for name in own] + [f"consul {name}" for name in consul]

@@ -1,11 +1,13 @@
-"""Makes the tables at the ends of the pages of settings, metrics and Consul's routes. As a script, it writes them."""
+"""Makes the tables at the ends of the pages of settings, commands, metrics and routes. As a script, it writes them."""
 
+import json
 import re
 
 import harness
 from commands import witan
 
 REFERENCE = harness.REPOSITORY / "docs" / "reference"
+FOREIGN_COMMANDS = ("check", "consul", "etcd", "proxy")  # their help exists only as text
 TEXT = r'(?P<help>(?:"(?:\\.|[^"\\])*"\s*)+)'
 # An env::Metric, and the short form of ZooKeeper's metrics.
 METRICS = (re.compile(r'\{\s*"(?P<name>\w+)",\s*[\w:]*(?P<kind>Counter|Gauge|Histogram),\s*' + TEXT),
@@ -26,16 +28,37 @@ RIGHTS = {
 }
 
 
+def help_of(*words):
+    return json.loads(witan("help", *words, "--json", env={}))
+
+
 def settings():
     yield "flag", "environment variable", "TOML key", "default", "meaning"
-    for option in witan("serve", "--help", env={}).split("Options:\n")[1].split("\n\n")[0].split("\n  --")[1:]:
-        if option.startswith("config "):
-            continue
-        parts = re.fullmatch(r"([\w-]+)( \S+)?\s{2,}(.+) \(default:? (.+)\)", option)
-        assert parts, f"the help must end with (default ...): --{option}"
-        name, value, meaning, default = parts.groups("")
-        variable = "WITAN_" + name.upper().replace("-", "_")
-        yield f"`--{name}{value}`", f"`{variable}`", f"`{name}`", default, meaning.replace("*", r"\*")
+    for section in help_of("serve")["sections"]:
+        yield f"**{section['title']}**", "", "", "", ""
+        for row in section["rows"]:
+            if row["term"].startswith(("-h,", "--config ")):
+                continue
+            parts = re.fullmatch(r"(.+) \(default:? (.+)\)", row["text"])
+            assert parts, f"the help must end with (default ...): {row['term']}"
+            name = row["term"].split()[0].removeprefix("--")
+            variable = "WITAN_" + name.upper().replace("-", "_")
+            yield f"`{row['term']}`", f"`{variable}`", f"`{name}`", parts[2], parts[1].replace("*", r"\*")
+
+
+def exit_codes():
+    yield "code", "commands", "meaning"
+    common = {(row["term"], row["text"]): ["all"] for row in help_of()["exit_codes"]}
+    own = {}
+    pending = [[part["name"]] for part in help_of()["commands"] if part["name"] not in FOREIGN_COMMANDS]
+    while pending:
+        words = pending.pop()
+        page = help_of(*words)
+        pending += [[*words, part["name"]] for part in page["commands"]]
+        for row in page["exit_codes"]:
+            own.setdefault((row["term"], row["text"]), []).append(f"`{' '.join(words)}`")
+    rows = [(code, ", ".join(sorted(names)), text) for (code, text), names in (own | common).items()]
+    yield from sorted(rows, key=lambda row: (len(row[0]), row[0], row[1] != "all", row[1]))
 
 
 def metrics():
@@ -64,7 +87,7 @@ def routes():
         yield f"`{path}{'…' if path.endswith('/') else ''}`", method, right_of(guard)
 
 
-TABLES = {"settings.md": settings, "metrics.md": metrics, "consul-routes.md": routes}
+TABLES = {"settings.md": settings, "command-line.md": exit_codes, "metrics.md": metrics, "consul-routes.md": routes}
 
 
 def current_text(page):

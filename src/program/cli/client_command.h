@@ -18,7 +18,7 @@ class Api;
 
 namespace witan::cli {
 
-// The exit codes of all commands. The text for users is in program/main/client_commands.cc.
+// The exit codes of all commands. The text for users is in program/main/exit_codes.cc.
 enum ExitCode : int {
   kDone = 0,
   kError = 1,

@@ -36,7 +36,6 @@ constexpr std::string_view kRegisterHelp = R"(Examples:
       the members also probe http://ADDRESS:8080/health
 The program also starts and keeps running while no server answers. At SIGTERM or SIGINT, the instance is deregistered,
 and the program gets the signal after --drain, or at a second signal. Other signals go to the program at once.
-The exit code is that of the program.
 )";
 
 Result<std::string> instance_address_of(const ClientCommand& command, const Arguments& arguments) {

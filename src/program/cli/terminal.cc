@@ -1,5 +1,6 @@
 #include "program/cli/terminal.h"
 
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include <cstdio>
@@ -17,6 +18,15 @@ void print_output(std::string_view text) {
 }
 
 void print_error(std::string_view line) { std::fprintf(stderr, "%s\n", printable(line).c_str()); }
+
+size_t terminal_columns() {
+  for (const int descriptor : {STDOUT_FILENO, STDERR_FILENO}) {
+    winsize size{};
+    const bool is_terminal = ::ioctl(descriptor, TIOCGWINSZ, &size) == 0;
+    if (is_terminal) return size.ws_col;
+  }
+  return 0;
+}
 
 Result<> confirm() {
   print_output("Type yes to go on: ");

@@ -1,6 +1,7 @@
 // Output that contains stored names and values. A terminal receives escapes instead of control characters.
 #pragma once
 
+#include <cstddef>
 #include <string>
 #include <string_view>
 #include "foundation/base/result.h"
@@ -15,6 +16,9 @@ void print_output(std::string_view text);
 
 // Writes printable(line) and a line feed to standard error.
 void print_error(std::string_view line);
+
+// Returns the width of the terminal, also if standard output goes into a pager. Returns 0 without a terminal.
+size_t terminal_columns();
 
 // Asks the user to type yes. Scripts use --yes instead. Error: Refused.
 Result<> confirm();

@@ -13,29 +13,6 @@
 
 namespace witan::server {
 
-constexpr std::string_view kExitCodesHelp = R"(Exit codes:
-  0    done
-  1    an error, which is printed
-  2    wrong usage
-  3    status: the cluster serves its clients, but has a problem; services --problems: a key is unreadable;
-       config: a follower does not use the active version, or a key is unreadable;
-       mirror --verify: the copy differs from its source; archive --verify: a file is damaged or missing;
-       undo: a key could not be put back; member can-stop: the member must keep running;
-       import consul: a record was not copied; placement holders: there are too few holders
-  4    get, delete: the key does not exist; task: the task, dependency, schedule or queue does not exist
-       (but task list returns 0); config: the configuration or version does not exist;
-       status: only a part of the cluster could be seen; services: the service has no instance;
-       placement: the placement or the participant does not exist; auth: the user or role does not exist;
-       member: the member does not exist; quota: the prefix has no quota
-  124  lock, elect, group join, task wait, placement show, placement drain: the time of --wait has passed
-  125  lock, elect: the lock or the leadership was lost, and the program was stopped;
-       placement holders, admit, remove-holder: the token is not the primary's
-  126  lock, elect, register, task work, group join, placement join: the program cannot be executed
-  127  lock, elect, register, task work, group join, placement join: the program does not exist
-Otherwise, lock, elect and register return the exit code of the program, and 128 + N if signal N ended the program.
-placement join and controller return 128 + N after a second signal N.
-)";
-
 namespace {
 
 constexpr std::string_view kGetHelp = R"(Examples:
@@ -152,7 +129,7 @@ bool ClientCommands::connects(const std::string& family) const {
 CLI::App* ClientCommands::add(CLI::App& app, std::string name, std::string description, std::string_view examples) {
   CLI::App* command = app.add_subcommand(std::move(name), std::move(description));
   command->allow_extras();
-  command->footer(fmt::format("\n{}\n{}", examples, kExitCodesHelp));
+  command->footer(std::string(examples));
   if (connects((app.get_parent() == nullptr ? *command : app).get_name())) connection_.declare(*command);
   command->add_flag("--json", json_, "print JSON, one object per line");
   return command;

@@ -13,9 +13,6 @@
 
 namespace witan::server {
 
-// The exit codes of all commands, for --help.
-extern const std::string_view kExitCodesHelp;
-
 // Explains the mistake if a program follows the other arguments of `witan lock` or `witan elect` without --. Otherwise
 // returns an empty text. `command` may be any parsed command.
 std::string misplaced_program(const CLI::App& command);

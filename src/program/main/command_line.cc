@@ -17,6 +17,7 @@
 #include "program/main/client_commands.h"
 #include "program/main/completion.h"
 #include "program/main/help_command.h"
+#include "program/main/help_text.h"
 #include "program/main/server_command.h"
 #include "program/main/switches.h"
 #include "program/server/version.h"
@@ -33,33 +34,27 @@ namespace witan::server {
 namespace {
 
 constexpr std::string_view kExamples = R"(Examples:
-  witan serve
-      runs one server on 127.0.0.1:2379 with its data in ./witan-data
-  witan init cluster.secret --seeds witan.example.net --members 3
+  witan init cluster.secret --seeds witan.example.net --founders n1,n2,n3
       creates the file of a secured cluster, and the context with which further commands reach that cluster
   witan serve --cluster cluster.secret
       founds, joins or restarts a member of that cluster; the command is the same on every machine
-  witan serve --config /etc/witan/witan.toml
-      reads the same settings from a file, for example data-dir = "/var/lib/witan"
-  witan agent --endpoints n1.example.net:2379,n2.example.net:2379
-      serves Consul's clients and DNS on another machine, and runs that machine's health checks
-  witan import zookeeper /var/lib/zookeeper --data-dir /var/lib/witan
-      creates a cluster from the data of a stopped ZooKeeper, including its sessions; --dry-run only reads the data
-  witan import etcd snapshot.db --data-dir /var/lib/witan
-      creates a cluster from a snapshot of etcd, for `witan etcd` or `witan serve`; `witan export etcd` leads back
-  witan restore backup.db --data-dir /var/lib/witan --end-sessions
-      creates a cluster from a backup made by `witan backup backup.db`
-  witan recover --data-dir /var/lib/witan --dry-run
-      after the majority is lost: shows the state of this stopped member; without --dry-run makes it a new cluster
-  witan status --endpoints n1.example.net:2379,n2.example.net:2379
-      shows the state of this cluster; the exit code is 0 if it is healthy, 3 if it serves with a problem,
-      1 if it does not serve, and 4 if only a part of it could be seen
+  witan grant shop --write /shop/
+      writes shop.context, with which an application may use the keys below /shop/
   witan put greeting hello
-      writes a key, as `etcdctl put greeting hello` does; get, delete and watch use keys, too
+      writes a key, as `etcdctl put greeting hello` does
   witan lock /locks/backup -- echo "only one machine does this now"
       runs a program on one machine at a time
-  source <(witan completion bash)
-      lets bash complete commands and flags
+
+`witan help COMMAND` shows the flags, examples and exit codes of a command.
+)";
+
+constexpr std::string_view kServeExamples = R"(Examples:
+  witan serve --cluster cluster.secret
+      founds, joins or restarts a member of the cluster of `witan init`; the command is the same on every machine
+  witan serve --config /etc/witan/witan.toml
+      reads the settings from a file, for example cluster = "/etc/witan/cluster.secret"
+  witan serve
+      for trials: runs one server without TLS and access control on 127.0.0.1, with its data in ./witan-data
 )";
 
 constexpr std::string_view kZooKeeperHelp =
@@ -89,9 +84,9 @@ address. Settings can also be given in a TOML file (--config) and in the environ
 serve. SIGHUP reads the definitions again. After a stop the node is failed; `witan consul leave` removes the node.
 
 Examples:
-  witan agent --endpoints n1.example.net:2379,n2.example.net:2379,n3.example.net:2379
-      serves Consul's HTTP API on 127.0.0.1:8500 and DNS on 127.0.0.1:8600
-  witan agent --endpoints n1.example.net:2379 --config-dir /etc/witan/agent.d --node-meta rack=r1
+  witan agent --context worker1.context
+      serves Consul's HTTP API on 127.0.0.1:8500 and DNS on 127.0.0.1:8600; `witan grant --agent` writes the context
+  witan agent --context worker1.context --config-dir /etc/witan/agent.d --node-meta rack=r1
       also registers the services and checks in the files of this directory
 )";
 
@@ -133,9 +128,8 @@ void declare_settings(CLI::App& command, Arguments& arguments, bool (*wanted)(co
 
 CLI::App* declare_serve(CLI::App& app, Arguments& arguments) {
   CLI::App* serve = app.add_subcommand("serve", "Run a server, alone or as a member of a cluster.");
-  serve->footer("\n" + std::string(kSourcesHelp) + "\n" + std::string(kExamples));
+  serve->footer("\n" + std::string(kSourcesHelp) + "\n" + std::string(kServeExamples));
   serve->allow_extras();
-  serve->get_formatter()->column_width(38);
   serve->add_option("--config", arguments.config_path, "a TOML file with any of these settings")->type_name("FILE");
   declare_settings(*serve, arguments, kEverySetting);
   return serve;
@@ -145,7 +139,6 @@ CLI::App* declare_agent(CLI::App& app, Arguments& arguments) {
   CLI::App* agent = app.add_subcommand("agent", "Run this machine's agent for Consul clients, DNS and health checks.");
   agent->footer("\n" + std::string(kAgentFooter));
   agent->allow_extras();
-  agent->get_formatter()->column_width(38);
   agent->add_option("--config", arguments.config_path, "a TOML file with any of these settings")->type_name("FILE");
   declare_settings(*agent, arguments, kEverySetting);
   agent->get_option("--node-meta")->join(',');
@@ -156,7 +149,6 @@ CLI::App* declare_zookeeper(CLI::App& app, Arguments& arguments) {
   CLI::App* zookeeper = app.add_subcommand("zookeeper", "Run a server with a ZooKeeper configuration file.");
   zookeeper->footer("\n" + std::string(kZooKeeperHelp));
   zookeeper->allow_extras();
-  zookeeper->get_formatter()->column_width(38);
   zookeeper->add_option("FILE", arguments.zoo_path, "zoo.cfg")->required();
   zookeeper->add_option("-D", arguments.defined, "a Java property of the ZooKeeper server; may be repeated")
       ->type_name("NAME=VALUE")
@@ -195,11 +187,10 @@ std::string unknown_argument(const std::string& word, const CLI::App& first) {
 std::string unknown_command(const std::string& word, const CLI::App& app) {
   std::vector<std::string> names;
   for (const CLI::App* command : app.get_subcommands(nullptr)) names.push_back(command->get_name());
-  const std::string all = fmt::format("{}", fmt::join(names, ", "));
   names.insert(names.end(), {"--help", "--version"});
-  const std::string_view near = config::nearest_name(word, names);
-  return fmt::format("unknown command '{}'; the commands are {}; {}", word, all,
-                     near.empty() ? "see witan --help" : fmt::format("is {} meant?", near));
+  const std::string suggestion = suggestion_for(word, names);
+  return fmt::format("unknown command '{}'{}", word,
+                     suggestion.empty() ? "; witan --help lists the commands" : suggestion);
 }
 
 Result<> apply_configuration_file(config::Config& config, const Arguments& arguments,
@@ -387,7 +378,6 @@ CLI::App* declare_restore(CLI::App& app, RestoreArguments& arguments) {
       "For other dialects, append the command of the server: `-- etcd FLAGS`, `-- zookeeper zoo.cfg` or\n"
       "`-- consul agent FLAGS`.\n"
       "Add --end-sessions, unless all clients are stopped.\n");
-  restore->get_formatter()->column_width(38);
   restore
       ->add_option("FILE", arguments.options.file,
                    "a file of `witan backup`, or a directory of `witan archive`; also s3://")
@@ -457,7 +447,6 @@ CLI::App* declare_import_etcd(CLI::App& import, ImportEtcdArguments& arguments) 
       "\n`witan backup FILE` saves such a snapshot of a running etcd. For several members, run the import on each "
       "with\n"
       "the same SNAPSHOT, --initial-cluster and --initial-cluster-token. The data directory must be empty.\n");
-  etcd->get_formatter()->column_width(38);
   etcd->add_option("SNAPSHOT", arguments.options.file, "the snapshot")->required();
   etcd->add_flag("--dry-run", arguments.dry_run, "check the whole file and print a report; write nothing");
   etcd->add_flag("--json", arguments.options.json, "print the report as JSON");
@@ -489,7 +478,6 @@ CLI::App* declare_recover(CLI::App& app, RecoverArguments& arguments) {
       "\nThe new cluster has all keys of this member, whose state is printed first. Use --dry-run on every member\n"
       "that is left, and recover the member with the newest log. The others join it with empty data directories.\n"
       "Add --end-sessions, unless all clients are stopped.\n");
-  recover->get_formatter()->column_width(38);
   recover->add_flag("--dry-run", arguments.options.dry_run, "print the member's state; change nothing");
   recover->add_flag("--json", arguments.options.json, "with --dry-run: print the state as JSON");
   recover->add_flag("--yes", arguments.options.yes, "do not ask for confirmation");
@@ -531,9 +519,8 @@ CLI::App* declare_status(CLI::App& app, StatusArguments& arguments) {
   CLI::App* status =
       app.add_subcommand("status", "Show the members of a running cluster: leader, lag, sizes, alarms and clocks.");
   status->footer(
-      "\nExit code: 0 the cluster is healthy; 3 it serves its clients, but has a problem; 1 it does not serve them\n"
-      "(no majority answers, or an alarm stops writes); 2 wrong usage; 4 only a part of the cluster could be seen.\n"
-      "The last lines name the problems.");
+      "The last lines name the problems. A cluster does not serve if no majority answers, or if an alarm or a restore "
+      "stops writes.");
   arguments.connection.declare(*status, ConnectionFlags::Timeout::Without);
   status->add_flag("--json", arguments.json, "print one line of JSON");
   return status;
@@ -612,17 +599,15 @@ std::string explain(const CLI::ParseError& error, const CLI::App& command, const
     if (part->parsed()) return explain(error, *part, fmt::format("{} {}", path, part->get_name()));
     names.push_back(part->get_name());
   }
-  return fmt::format("{} needs one of: {}", path, fmt::join(names, ", "));
+  const std::vector<std::string> words = command.remaining();
+  return fmt::format("{} needs one of: {}{}", path, fmt::join(names, ", "),
+                     words.empty() ? "" : suggestion_for(words.front(), names));
 }
 
-std::string help_of(const CLI::App& command) {
-  const bool has_one_part = command.get_subcommands(nullptr).size() == 1;
-  if (!has_one_part && !command.get_subcommands().empty()) {
-    std::string name = "witan " + command.get_name();
-    const CLI::App& part = innermost_command(command, name);
-    return part.help(name.substr(0, name.rfind(' ')));
-  }
-  return command.help("witan", has_one_part ? CLI::AppFormatMode::All : CLI::AppFormatMode::Normal);
+// Returns the help of the innermost command that the arguments name.
+std::string help_of(const CLI::App& command, const config::ConfigSources& sources) {
+  if (!command.get_subcommands().empty()) return help_of(*command.get_subcommands().front(), sources);
+  return help_text(help_page_of(command), help_columns(sources.environment("COLUMNS")));
 }
 
 // The flags of Consul and etcd have another syntax, so CLI11 only lists these commands.
@@ -648,7 +633,8 @@ Invocation with_warnings(Invocation invocation, const CLI::App& first) {
   return invocation;
 }
 
-Invocation read_with(CLI::App& app, const std::vector<Command>& commands, std::vector<std::string> arguments) {
+Invocation read_with(CLI::App& app, const std::vector<Command>& commands, std::vector<std::string> arguments,
+                     const config::ConfigSources& sources) {
   const auto parsed = [&] {
     return std::ranges::find_if(commands, [](const Command& command) { return command.app->parsed(); });
   };
@@ -658,8 +644,7 @@ Invocation read_with(CLI::App& app, const std::vector<Command>& commands, std::v
     std::ranges::reverse(*words);  // CLI11 expects them in reverse order
     app.parse(std::move(*words));
   } catch (const CLI::CallForHelp&) {
-    if (parsed() == commands.end()) return {.text = app.help(), .exit_code = 0};
-    return {.text = help_of(*parsed()->app), .exit_code = 0};
+    return {.text = help_of(app, sources), .exit_code = 0};
   } catch (const CLI::CallForVersion& version) {
     return {.text = version.what(), .exit_code = 0};
   } catch (const CLI::ParseError& error) {
@@ -681,7 +666,7 @@ Invocation read_with(CLI::App& app, const std::vector<Command>& commands, std::v
 Invocation read_command_line(std::vector<std::string> arguments, config::ConfigSources& sources) {
   if (std::optional<Invocation> foreign = foreign_invocation(arguments)) return std::move(*foreign);
   CLI::App app("Witan: a coordination service for etcd, ZooKeeper and Consul clients.", "witan");
-  app.footer(fmt::format("{}\n{}", kExamples, kExitCodesHelp));
+  app.footer(std::string(kExamples));
   app.set_version_flag("--version", version_text(), "Print the version and exit");
   app.allow_extras();
   app.require_subcommand(0, 1);  // so that `witan get status` reads a key
@@ -736,7 +721,7 @@ Invocation read_command_line(std::vector<std::string> arguments, config::ConfigS
     commands.push_back({command, [&](const CLI::App& it) { return use_cluster(client, it, sources); }});
   }
   client.take_program(arguments);
-  return read_with(app, commands, std::move(arguments));
+  return read_with(app, commands, std::move(arguments), sources);
 }
 
 }  // namespace witan::server

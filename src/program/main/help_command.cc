@@ -16,6 +16,7 @@
 #include "foundation/base/printable.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/consul_command.h"
+#include "program/main/help_page.h"
 #include "program/main/switches.h"
 
 namespace witan::server {
@@ -28,7 +29,7 @@ Examples:
   witan help consul kv get
       prints the same as `consul kv get -help`
   witan help task --json
-      prints the summary, the subcommands and the flags as one object
+      prints the summary, the subcommands, the flags and the exit codes as one object
 )";
 
 // The names that may follow `path`, for the commands that CLI11 does not parse. `path` ends with a space.
@@ -59,11 +60,21 @@ Result<const CLI::App*> find_help_topic(const CLI::App& app, std::span<const std
     } else if (!names.contains(word)) {
       const std::string choices =
           names.empty() ? "no subcommands" : fmt::format("the commands {}", fmt::join(names, ", "));
-      return fail(Code::Invalid, fmt::format("unknown command '{}'; witan {}has {}", word, path, choices));
+      const std::string suggestion = suggestion_for(word, std::vector(names.begin(), names.end()));
+      const std::string advice = suggestion.empty() ? fmt::format("; witan {}has {}", path, choices) : suggestion;
+      return fail(Code::Invalid, fmt::format("unknown command '{}'{}", word, advice));
     }
     path += word + ' ';
   }
   return command;
+}
+
+std::string help_row_json(const HelpPage::Row& row) {
+  return wire::JsonObject().field("term", row.term).field("text", row.text).text();
+}
+
+std::string help_section_json(const HelpPage::Section& section) {
+  return wire::JsonObject().field("title", section.title).list("rows", section.rows, help_row_json).text();
 }
 
 std::string help_json(const CLI::App& command) {
@@ -79,7 +90,10 @@ std::string help_json(const CLI::App& command) {
   wire::JsonObject out;
   out.field("name", command.get_name()).field("summary", command.get_description());
   out.list("commands", command.get_subcommands(nullptr), part_json);
-  return out.list("arguments", command.get_options(), option_json).line();
+  out.list("arguments", command.get_options(), option_json);
+  const HelpPage page = help_page_of(command);
+  out.field("usage", page.usage).list("sections", page.sections, help_section_json).field("notes", page.notes);
+  return out.list("exit_codes", page.exit_codes, help_row_json).line();
 }
 
 Invocation wrong_help_usage(std::string_view text) {

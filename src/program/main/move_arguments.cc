@@ -22,9 +22,7 @@ void declare_import_consul(CLI::App& import, cli::ImportConsul& command) {
   consul->footer(
       "\nThe import only reads from Consul, verifies what it writes, and can be repeated. The variables CONSUL_* "
       "count\n"
-      "for both sides, as do the flags for tokens and certificates, but not for a side with a context.\n"
-      "Exit code: 0 all records are equal; 3 some are not carried; 1 an error; 2 wrong usage.\n");
-  consul->get_formatter()->column_width(38);
+      "for both sides, as do the flags for tokens and certificates, but not for a side with a context.\n");
   consul->add_option("ADDRESS", command.source, "the HTTP API of Consul; with https:// for TLS")->required();
   consul->add_option("--to", command.target, "the same API of Witan, instead of a context")->type_name("ADDRESS");
   consul->add_option("--to-context", command.target_context, "the context of Witan (default: the selected one)")

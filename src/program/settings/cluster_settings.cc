@@ -78,8 +78,7 @@ Parsed<void> set_restore_founders(Config& config, std::string_view text) {
 
 constexpr Setting kClusterSettings[] = {
     {"cluster", "FILE",
-     "file of witan init: the member then founds or joins a secured cluster by itself, named after its host, on all "
-     "addresses (default: none)",
+     "cluster file from witan init; enables TLS and access control, and listens on all addresses (default: none)",
      set_cluster_text<&ClusterConfig::path>},
     {"cluster-bind", "HOST", "with --cluster: the address of all ports but DNS (default: all addresses)",
      [](Config& c, std::string_view t) { return set_own_host(c.cluster.bind, t); }},
@@ -98,12 +97,11 @@ constexpr Setting kClusterSettings[] = {
     {"may-found", "true|false",
      "with --cluster: false forbids a founding, also after the loss of all disks (default true)",
      [](Config& c, std::string_view t) { return set_bool(c.cluster.may_found, t); }},
-    {"members-file", "FILE",
-     "with --cluster: names of the wanted members; the leader removes the others, and admits none (default: none)",
+    {"members-file", "FILE", "with --cluster: only the servers that the file lists may be members (default: none)",
      set_cluster_text<&ClusterConfig::members_file>},
     {"recover", "NAME:CLUSTER",
-     "with --cluster, after the loss of a majority: the member NAME replaces the cluster with this id, once (default: "
-     "none)",
+     "with --cluster, after the loss of a majority: create a new cluster from the survivor NAME; CLUSTER is the id of "
+     "the lost cluster (default: none)",
      set_recovery},
     {"ignore-successor", "CLUSTER",
      "with --cluster: serve although a recovery or restore has replaced this cluster by the one with this id (default: "
@@ -118,7 +116,7 @@ constexpr Setting kClusterSettings[] = {
      set_cluster_text<&ClusterConfig::restore_from>},
     {"restore-to", "REVISION|TIME", "the moment in that archive (default: the newest one)",
      set_cluster_text<&ClusterConfig::restore_to>},
-    {"restore-history", "ID", "the history in that archive, if it has several (default: none)",
+    {"restore-history", "ID", "which cluster to restore, if the archive holds several (default: none)",
      set_cluster_text<&ClusterConfig::restore_history>},
     {"restore-key-file", "FILE", "the key of that archive (default: none)",
      set_cluster_text<&ClusterConfig::restore_key_file>},

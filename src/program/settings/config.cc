@@ -475,8 +475,8 @@ constexpr Setting kSettings[] = {
     {"spare", "", "stay a learner until a voter has failed, and then take its place (default false)",
      [](Config& c, std::string_view t) { return set_bool(c.spare, t); }},
     {"replace-after", "DURATION",
-     "time for which a voter must have failed before this spare replaces it (default 5m), or before this empty server "
-     "of --cluster replaces the member of its name (default 30s)",
+     "time for which a voter must have failed before this spare replaces it, or before this empty server "
+     "of --cluster replaces the member of its name (default: 5m with --spare, otherwise 30s)",
      set_replace_after},
     {"zone", "NAME", "location of this member; a spare of the same zone replaces it first (default: none)", set_zone},
     {"leader-priority", "N", "the healthy voter with the highest priority becomes the leader (default 0)",
@@ -518,7 +518,8 @@ constexpr Setting kSettings[] = {
      set_progress_interval},
     {"max-feature-level", "LEVEL",
      "keeps the cluster's feature level from rising above this one, so that members can go back to the last program: 2 "
-     "when upgrading from a93e439, 4 from 2e35ca0, 6 from 0.2.0, 10 from 0.3.0 (default: the highest level of this "
+     "when upgrading from a93e439, 4 from 2e35ca0, 6 from 0.2.0, 10 from 0.3.0, 11 from 0.4.0 (default: the highest "
+     "level of this "
      "program)",
      [](Config& c, std::string_view t) {
        return store_parsed(parse_number(t, store::kFeatureOfZnodes, store::kFeatureLevel), c.max_feature_level);

@@ -135,7 +135,6 @@ CommandFamily session_commands() {
   witan session end 694d77aa9e38260f
 
 The holder loses all its locks and ephemeral keys, and its program may keep working until it notices.
-The exit code is 4 if the lease or session does not exist.
 )";
   return {"session",
           "Free a lock, by ending the lease or session of its holder.",

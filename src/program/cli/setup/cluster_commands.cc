@@ -156,9 +156,9 @@ Result<SetupReport> init_cluster(const os::Contexts& contexts, const Arguments& 
     std::remove(path.c_str());
     return report;
   }
-  report->text =
-      fmt::format("{}{}next: copy the file to each of the {} founders, and run `witan serve --cluster {}` there\n",
-                  written, report->text, file.founders, shell_word(path));
+  report->text = fmt::format(
+      "{}{}next: copy the file to {}, and run `witan serve --cluster {}` there\n", written, report->text,
+      file.founders == 1 ? "the founder" : fmt::format("each of the {} founders", file.founders), shell_word(path));
   return report;
 }
 

@@ -33,7 +33,6 @@ The command suits each start of a service. It fails if the partitions, the model
 constexpr std::string_view kPlacementHoldersHelp = R"(Examples:
   witan placement holders /placement/db --partition 7 --fencing-token 4697
       prints the id, a tab and the address of each holder; all of them must have a write before it is acknowledged
-The exit code is 3 with fewer holders than --min-holders, and 125 if the token is no longer the primary's.
 )";
 
 constexpr std::string_view kPlacementAdmitHelp = R"(Examples:
@@ -41,7 +40,6 @@ constexpr std::string_view kPlacementAdmitHelp = R"(Examples:
       makes the replica that has sent its WITAN_TICKET a holder, so that the replica can become the primary
 The replica must have all earlier writes, and no write may run between the end of the copy and the end of this command.
 After an error, the replica counts as a holder until `witan placement remove-holder` succeeds.
-The exit code is 125 if the token is no longer the primary's.
 )";
 
 constexpr std::string_view kPlacementRemoveHolderHelp = R"(Examples:
@@ -81,7 +79,6 @@ constexpr std::string_view kPlacementShowHelp = R"(Examples:
       also waits until each partition has a primary; without --ready, a missing primary is only a warning
   witan placement show /placement/db --for-key user-17
       prints the replicas of the partition of this key, with their addresses, and the holders of its data
-The exit code is 4 if the placement does not exist, and 124 if the time of --wait has passed.
 )";
 
 constexpr std::string_view kPlacementPlanHelp = R"(Examples:
@@ -115,7 +112,6 @@ code is 4 for an unknown participant, and 124 after --wait.
 constexpr std::string_view kPlacementEnableHelp = R"(Examples:
   witan placement enable /placement/db db1
       ends the drain of db1, so that db1 gets replicas again
-The exit code is 4 for an unknown participant.
 )";
 
 constexpr std::string_view kPlacementResetHelp = R"(Examples:

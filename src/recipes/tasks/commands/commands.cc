@@ -20,7 +20,7 @@ constexpr std::string_view kTaskSubmitHelp = R"(Examples:
       makes the tasks may-1, may-2 and so on, each with one line as its data
   witan task submit /tasks/mail --from tasks.jsonl
       makes a task from each line, such as {"id":"a","data":"ann","priority":5,"after":["b"],"delay":"10m"}
-A task may run more than once, and ends exactly once. The exit code is 4 if a dependency does not exist.
+A task may run more than once, and ends exactly once.
 )";
 
 constexpr std::string_view kTaskWorkHelp = R"(Examples:
@@ -63,7 +63,6 @@ constexpr std::string_view kTaskCancelHelp = R"(Examples:
       stops the task if it runs; the tasks that depend on it fail
   witan task cancel /tasks/mail --all
       cancels all tasks that are waiting or running, and prints their ids
-The exit code is 4 for an unknown task.
 )";
 
 constexpr std::string_view kTaskRetryHelp = R"(Examples:
@@ -71,7 +70,6 @@ constexpr std::string_view kTaskRetryHelp = R"(Examples:
       gives a failed or cancelled task all of its attempts again
   witan task retry /tasks/mail --failed
       retries all failed tasks, also those that failed because of a dependency, and prints their ids
-The exit code is 4 for an unknown task.
 )";
 
 constexpr std::string_view kTaskScheduleHelp = R"(Examples:
@@ -101,7 +99,6 @@ constexpr std::string_view kTaskPurgeHelp = R"(Examples:
   witan task purge /tasks/mail --state waiting
       discards the backlog without a trace; unlike cancel, this needs no space
 Ended tasks that a dependant needs stay. The command works without a worker, and at a full quota.
-The exit code is 4 for an unknown queue.
 )";
 
 using TaskKind = Parameter::Kind;
