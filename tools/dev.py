@@ -12,6 +12,7 @@ import demo
 import fuzz
 import install
 import lint
+import manual_site
 import project
 import python_package
 import sim
@@ -27,11 +28,13 @@ examples:
   ./dev demo                      an application on three members, whose leaders are killed
   ./dev install ~/witan           the server, the command line, completions and the C++ client library
   ./dev package                   Debian packages, an archive, an image and the Python wheels, in build/packages
+  ./dev docs                      the manual as a site with search, in build/manual
   ./dev test                      all tests that must pass before a commit
   ./dev test raft                 the unit tests of the module raft
   ./dev test Lease                every test whose name contains "Lease"
   ./dev test --all                everything: lint, sanitizers, fuzzers, deliberate bugs, long tests
   ./dev test --ci                 the part of --all that CI runs
+  ./dev accept --resume           all long checks that have not passed on these files yet
   ./dev accept code               the rest of --all: the analyser, g++, more worlds, deliberate bugs
   ./dev accept upgrade            build the releases, then upgrade and roll back their clusters under load
   ./dev accept agent              Patroni behind client agents while members are killed; more seeds against Consul
@@ -48,6 +51,7 @@ examples:
   ./dev bench access              measure the cost of access control and of TLS
 """
 
+ARGUMENTS_ARE_RIGHT = 10  # the exit code of --only-check, for ./dev; the help ends with 0
 PRESETS = ("release", "gcc", "debug", "planted", "asan", "asan-quick", "tsan")
 
 # The targets that a script of bench/ runs, besides the server.
@@ -101,8 +105,6 @@ def bench(options, extra):
         project.build("release", "witan", *BENCH_PROGRAMS.get(options.name, ()))
         command = ["/usr/bin/python3", str(script), *extra]
     else:
-        if options.name not in benchmarks():
-            raise Failed(f"there is no benchmark {options.name}; choose one of {', '.join(benchmarks())}")
         project.build("release", options.name)
         command = [str(project.build_dir("release") / "bench" / options.name), *extra]
     environment = os.environ | {"WITAN_BIN": str(project.witan())}
@@ -140,6 +142,7 @@ def parser():
     made = command("install", install.install, "build release and install the program and the library in a directory")
     made.add_argument("directory", help="such as /usr/local, or ~/witan")
     install.add_package_arguments(command("package", install.package, "replace the release's files in build/packages"))
+    command("docs", manual_site.command, "build the manual as a site with navigation and search, in build/manual")
     made = command("test", stages.command, "build and run unit tests, a short simulation and short black-box tests")
     made.add_argument("name", nargs="?", help="a module of src/, to run its unit tests; or a part of test names")
     made.add_argument("--all", action="store_true", help="also run sanitizers, fuzzers, deliberate bugs, long tests")
@@ -160,7 +163,7 @@ def parser():
     made = command("sim", sim.command, "simulate whole clusters with faults on virtual time, each from one seed")
     sim.add_arguments(made)
     made = command("bench", bench, "build release, run one benchmark; other arguments are passed to it", passes_on=True)
-    made.add_argument("name", help=f"one of {', '.join(benchmarks()) or 'bench/'}")
+    made.add_argument("name", choices=benchmarks(), metavar="name", help="one of %(choices)s")
     made = command("cluster", cluster.command, "run members on this machine until Ctrl-C", passes_on=True)
     cluster.add_arguments(made)
     command("packages", lambda options: None, "install the Debian packages for all commands")
@@ -168,11 +171,14 @@ def parser():
 
 
 def main():
-    options, extra = parser().parse_known_args()
+    only_checks = sys.argv[1:2] == ["--only-check"]
+    options, extra = parser().parse_known_args(sys.argv[2 if only_checks else 1 :])
     if extra and extra[0] == "--":
         extra = extra[1:]
     if extra and not options.passes_on:
         parser().error(f"unknown arguments: {' '.join(extra)}")
+    if only_checks:
+        sys.exit(ARGUMENTS_ARE_RIGHT)
     try:
         options.action(options, extra) if options.passes_on else options.action(options)
     except Failed as failure:

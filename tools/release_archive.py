@@ -9,6 +9,7 @@ import tempfile
 from pathlib import Path
 
 import components
+import manual_site
 import project
 from bundle import Bundle, patchelf
 from project import ROOT, output_of
@@ -68,6 +69,7 @@ def write_archive(bundle: Bundle, program: Path, version: str, folder: Path) -> 
         shutil.copytree(ROOT / "docs", prefix / DOCUMENTS / "docs")
         for page in ROOT.glob("*.md"):
             shutil.copy(page, prefix / DOCUMENTS)
+        manual_site.build(prefix / DOCUMENTS / "manual")
         for part in ("chart", "monitoring"):
             shutil.copytree(ROOT / "deploy" / part, prefix / "share/witan" / part)
         components.describe(prefix / DOCUMENTS, version, bundle.used)
@@ -114,6 +116,7 @@ def write_image(bundle: Bundle, program: Path, version: str, folder: Path) -> No
         root = Path(staging)
         install_program(bundle, program, root / "usr")
         (root / "usr/libexec/witan/zkServer.sh").unlink()  # needs a shell
+        shutil.rmtree(root / "usr/share/man")
         components.describe(root / "usr" / DOCUMENTS, version, bundle.used | add_system_files(bundle, root))
         file = folder / f"witan-{version}-linux-{bundle.architecture}.oci.tar"
         pack_image(root, f"localhost/witan:{tag}", settings, file)

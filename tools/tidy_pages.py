@@ -41,11 +41,20 @@ def problem_at(path: str, match: re.Match[str], text: str) -> Problem:
     return Problem("pages", path, match.string.count("\n", 0, match.start()) + 1, text)
 
 
+def target_of(path: str, link: re.Match[str]) -> str:
+    return posixpath.normpath(posixpath.join(posixpath.dirname(path), link[1])) if link[1] else path
+
+
+def linked_paths(path: str, text: str) -> set[str]:
+    """The files and folders of the project that the page links to."""
+    return {target_of(path, link) for link in _LINK.finditer(without(_CODE, without(_BLOCK, text)))}
+
+
 def check_links(tree: Tree) -> Iterator[Problem]:
     texts, known = pages(tree), known_paths(tree)
     for path, text in texts.items():
         for link in _LINK.finditer(without(_CODE, text)):
-            target = posixpath.normpath(posixpath.join(posixpath.dirname(path), link[1])) if link[1] else path
+            target = target_of(path, link)
             if target not in known:
                 yield problem_at(path, link, f"there is no {target}")
             elif link[2] and link[2] not in anchors(texts.get(target, "")):

@@ -1,4 +1,4 @@
-"""Follows docs/operate/cluster-file.md, and checks that a granted application keeps its key after each procedure.
+"""Follows cluster-file.md and operations.md, and checks that an application keeps its key after each procedure.
 
 test_machines.py has the faults and the rare cases of these procedures.
 """
@@ -13,7 +13,7 @@ from page_commands import Page
 from page_machines import add_members, serve
 from recommended import User
 
-PAGE = Page("operate/cluster-file.md")
+PAGE, OPERATIONS = Page("operate/cluster-file.md"), Page("operate/operations.md")
 QUICK = " --hold-writes 100ms"
 
 
@@ -65,19 +65,20 @@ def test_survivor_becomes_a_new_cluster(cluster):
     for member in lost:
         member.wipe()
     survivor.stop()
-    assert old in survivor.run(PAGE.command("witan recover"))
-    cluster.serve(re.sub("[0-9a-f]{16}", old, PAGE.command("--recover")) + QUICK)
+    assert old in survivor.run(OPERATIONS.command("witan recover"))
+    cluster.serve(re.sub("[0-9a-f]{16}", old, OPERATIONS.command("--recover")) + QUICK)
     assert cluster.kept() == "yes" and cluster.id != old
 
 
 @pytest.mark.long
 def test_backup_is_restored(cluster):
-    cluster.operator.run(PAGE.command("witan backup"))
+    cluster.operator.run(OPERATIONS.command("witan backup"))
+    assert "the file is whole" in cluster.operator.run(OPERATIONS.command("restore .* --dry-run"))
     cluster.app.retry("witan put /app/kept later --context app.context")
     cluster.distribute("backup.db")
     for member in cluster.members:
         member.wipe()
-    cluster.serve(PAGE.command("--restore-from") + QUICK)
+    cluster.serve(OPERATIONS.command("--restore-from") + QUICK)
     assert cluster.kept() == "yes"
 
 

@@ -11,7 +11,7 @@ import pytest
 import harness
 from machines import READY
 from page_commands import Page
-from recommended import Member, User
+from recommended import Member
 from waiting import eventually
 
 PAGE = Page("operate/copies.md")
@@ -201,27 +201,17 @@ def test_drill_with_the_file_of_production_joins_only_after_member_add(make_reco
 
 
 @pytest.mark.long
-def test_steps_for_a_drill_and_for_staging_leave_production_alone(make_recommended):
+def test_steps_for_staging_leave_production_alone(make_recommended):
     cluster = make_recommended()
     operator, network = cluster.operator, cluster.network
     operator.witan("put", "/shop/colour", "real")
     operator.run(PAGE.command("witan backup backup.db"))
     operator.run(PAGE.command("init staging"))
-    staging, (scratch,) = network.add("s1", "s2", "s3"), network.add("scratch", kind=User)
+    staging = network.add("s1", "s2", "s3")
     network.publish(staging, "staging.example.net")
     for machine in staging:
         operator.run(f"cp -p backup.db staging.secret {machine.folder}")
         machine.start(PAGE.command("serve --cluster staging"))
-
-    shutil.copy(operator.folder / "backup.db", scratch.folder)
-    scratch.run(PAGE.command("init drill"))
-    scratch.start(PAGE.command("serve --cluster drill"))
-    scratch.logs(READY)
-    scratch.retry(PAGE.command("status --context drill"))
-    assert "real" in scratch.run(PAGE.command("witan get"))
-    scratch.stop()
-    scratch.run(PAGE.command("rm -r"))
-    scratch.run(PAGE.command("init drill"))  # the next drill
 
     operator.retry(PAGE.command("status --context staging"))
     assert operator.witan("get", "/shop/colour", "--context", "staging") == "real"

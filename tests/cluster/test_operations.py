@@ -1,6 +1,7 @@
 """Runs the commands of pages of the manual, and compares the output with the pages."""
 
 import contextlib
+import re
 
 import pytest
 
@@ -10,8 +11,6 @@ from page_machines import Terminals, add_members
 from page_terminal import Terminal, read_page
 from recommended import User
 
-SECURED = "Run it on real machines"
-
 
 def steps_of(page):
     """The pages have three members and wait a minute after a restore. One member and no wait show the same."""
@@ -19,14 +18,14 @@ def steps_of(page):
     return read_page(text.replace("--restore-from", "--hold-writes 100ms --restore-from"))[1]
 
 
-@pytest.mark.parametrize("page, members, commands", [("operate/operations.md", 3, 40), ("learn/tutorial.md", 1, 20)])
-def test_commands_of_a_cluster_made_by_hand(tmp_path, page, members, commands):
-    files, steps = read_page(Page(page).text)
+@pytest.mark.parametrize("page, members, commands", [("operate/by-hand.md", 3, 40), ("learn/tutorial.md", 1, 20)])
+def test_commands_of_a_cluster_on_one_machine(tmp_path, page, members, commands):
+    files, steps = read_page(re.sub(r"(?ms)^```sh$.*?^```$", "", Page(page).text))  # other tests run these blocks
     assert len(files) == members and len(steps) > commands
     with contextlib.closing(Terminal(tmp_path)) as terminal:
         for name, contents in files.items():
             (tmp_path / name).write_text(terminal.real(contents))
-        for step in [step for step in steps if step.section != SECURED]:
+        for step in steps:
             step.command = step.command.replace("--end-sessions", "--end-sessions --hold-writes 100ms")
             terminal.run(step)
 
@@ -44,11 +43,13 @@ def test_commands_of_the_page(make_recommended, page, hosts):
     terminals.run(steps)
 
 
-def test_tutorial_makes_a_closed_cluster_for_all_three_apis(machine_network):
+def test_production_page_leads_to_a_closed_cluster_and_a_drill(machine_network):
     (operator,), members = machine_network.add("ops", kind=User), add_members(machine_network, "n1", "n2", "n3")
     terminals = Terminals(operator, members)
     shop = terminals.add("shop1")
-    terminals.run([step for step in read_page(Page("learn/tutorial.md").text)[1] if step.section == SECURED])
+    scratch, steps = terminals.add("backup1"), read_page(Page("operate/production.md").text)[1]
+    terminals.run(steps)
+    scratch.run(next(step.command for step in steps if "init drill" in step.command))  # the next drill
     shop.context = shop.folder / "shop.context"
     assert shop.kazoo().get("/shop/greeting")[0] == b"hello"
     assert operator.run("witan consul kv get shop/colour") == "blue\n"

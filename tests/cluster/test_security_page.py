@@ -1,4 +1,4 @@
-"""The commands of security.md give three secured members, and its table of recipes names sufficient rights."""
+"""The commands of by-hand.md give three secured members, on which a right for a prefix suffices for recipes."""
 
 import os
 import re
@@ -8,7 +8,7 @@ import pytest
 
 import harness
 
-PAGE = (harness.REPOSITORY / "docs/operate/security.md").read_text()
+PAGE = (harness.REPOSITORY / "docs/operate/by-hand.md").read_text()
 # The page has fixed ports, so it runs in a network of its own. The members end with the script.
 UNSHARE = ["unshare", "--net", "--pid", "--fork", "--kill-child"]
 

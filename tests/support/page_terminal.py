@@ -129,7 +129,7 @@ class Terminal(Comparison):
         if step.command.endswith("&"):
             return self.start(step.command.removesuffix("&"))
         self.settle()
-        if step.command.startswith("export "):
+        if step.command.startswith(("export ", "eval ")):
             return self.exports.append(self.real(step.command))
         deadline = time.monotonic() + REPEAT_S
         while True:
