@@ -18,8 +18,8 @@ namespace {
 constexpr size_t kFewestHelpColumns = 40;
 constexpr size_t kUsualHelpColumns = 80;
 constexpr size_t kMostHelpColumns = 120;
-// The source breaks the lines of the notes near column 120. A line that ends before this column, although the next word
-// would have fitted there, ends its paragraph.
+// The authors of the notes break a paragraph near column 120, and mark its end only by a short line. So a line ends its
+// paragraph if the next word would have fitted before this column.
 constexpr size_t kFullNoteLine = 110;
 constexpr std::string_view kContinuation = " \\";
 
@@ -69,8 +69,9 @@ class HelpLayout {
     for (size_t i = 0; i < words.size(); ++i) {
       const size_t reserved = i + 1 < words.size() ? line_end.size() : 0;
       const bool fits = width_of_text(line) + 1 + width_of_text(words[i]) + reserved <= columns_;
-      if (i > 0 && fits) line += ' ';
-      if (i > 0 && !fits) {
+      if (i > 0 && fits) {
+        line += ' ';
+      } else if (i > 0) {
         out_ += fmt::format("{}{}\n", line, line_end);
         line.assign(indent, ' ');
       }

@@ -223,9 +223,8 @@ void Board::update_holder_timeout(PartitionId partition, const Comparison& compa
   if (!had_expired || now_ < *entry.skips_at) timers_.emplace(*entry.skips_at, partition);
 }
 
-// Each replica has its own pause, which begins when decide() first asks for its repetition. A pause of the partition
-// would not begin again while another replica waits for the throttle. A replica would then be restarted before the
-// primary can admit its copy, again and again.
+// A replica's pause begins when decide() first asks for its repetition, and is forgotten when decide() stops asking.
+// Each replica needs its own pause after every copy, because the primary can admit the copy only in that time.
 std::vector<Directive> Board::due_orders(PartitionId partition, const PartitionView& view) {
   std::vector<Repetition>& repetitions = entries_[partition].repetitions;
   const std::vector<Repetition> earlier = std::exchange(repetitions, {});
