@@ -111,7 +111,7 @@ def run_part(part: str, name: str | None, tally: suites.Tally) -> None:
         run_years(name, tally)
     else:
         if part == "upgrade":
-            for commit in [name] if name in RELEASES else RELEASES:
+            for commit in [name] if name and name in RELEASES else RELEASES:
                 build_release(commit)
         suites.run_pytest("tests", tally, name=name, marked=MARKS[part])
 
