@@ -35,7 +35,7 @@ def notes(text: str) -> Iterator[str]:
     for line in text.splitlines():
         indent = len(line) - len(line.lstrip()) if line else None
         if indent in (2, 3):
-            yield from (".TP", rf"\fB{escaped(line.strip())}\fR", r"\&")
+            yield from (".TP", rf"\fB{escaped(line.strip())}\fR", r"\&\c")
         elif indent == 0 and (previous_indent != 0 or line == "Examples:"):
             yield from (".PP", escaped(line))
         elif line:
