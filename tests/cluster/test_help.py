@@ -8,7 +8,7 @@ import pytest
 
 import harness
 from commands import witan
-from generated_pages import FOREIGN_COMMANDS, help_of
+from generated_pages import help_of_all
 
 
 def text_of(*words, columns):
@@ -17,14 +17,7 @@ def text_of(*words, columns):
 
 @pytest.fixture(scope="module")
 def commands():
-    """The help of all commands and families, by their words."""
-    found, pending = {}, [()]
-    while pending:
-        words = pending.pop()
-        found[words] = help_of(*words)
-        names = [part["name"] for part in found[words]["commands"]]
-        pending += [(*words, name) for name in names if words or name not in FOREIGN_COMMANDS]
-    return found
+    return help_of_all()
 
 
 def test_each_command_and_each_setting_has_a_group(commands):
@@ -46,7 +39,9 @@ def test_help_fits_80_columns_and_loses_no_word(commands):
 
 @pytest.mark.parametrize("columns, widest", [(50, 50), (100, 100), (500, 120), (1, 40), ("-3", 80), ("wide", 80)])
 def test_help_follows_the_width(columns, widest):
-    assert widest - 8 <= max(map(len, text_of(columns=columns).splitlines())) <= widest
+    """Several settings have a text of more than 120 columns, so their lines reach every limit."""
+    lines = [line for line in text_of("serve", columns=columns).splitlines() if len(line.split()) > 1]
+    assert widest - 8 <= max(map(len, lines)) <= widest
 
 
 def test_help_follows_the_width_of_the_terminal():

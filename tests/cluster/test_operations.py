@@ -20,7 +20,7 @@ def steps_of(page):
 
 @pytest.mark.parametrize("page, members, commands", [("operate/by-hand.md", 3, 40), ("learn/tutorial.md", 1, 20)])
 def test_commands_of_a_cluster_on_one_machine(tmp_path, page, members, commands):
-    files, steps = read_page(re.sub(r"(?ms)^```sh$.*?^```$", "", Page(page).text))  # other tests run these blocks
+    files, steps = read_page(re.sub(r"(?ms)^```sh$.*?^```$", "", Page(page).text))  # they are no part of the story
     assert len(files) == members and len(steps) > commands
     with contextlib.closing(Terminal(tmp_path)) as terminal:
         for name, contents in files.items():

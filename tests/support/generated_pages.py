@@ -32,6 +32,17 @@ def help_of(*words):
     return json.loads(witan("help", *words, "--json", env={}))
 
 
+def help_of_all():
+    """The help of the program, its families and their commands, by their words."""
+    found, pending = {}, [()]
+    while pending:
+        words = pending.pop()
+        found[words] = help_of(*words)
+        names = [part["name"] for part in found[words]["commands"]]
+        pending += [(*words, name) for name in names if words or name not in FOREIGN_COMMANDS]
+    return found
+
+
 def settings():
     yield "flag", "environment variable", "TOML key", "default", "meaning"
     for section in help_of("serve")["sections"]:
@@ -50,11 +61,7 @@ def exit_codes():
     yield "code", "commands", "meaning"
     common = {(row["term"], row["text"]): ["all"] for row in help_of()["exit_codes"]}
     own = {}
-    pending = [[part["name"]] for part in help_of()["commands"] if part["name"] not in FOREIGN_COMMANDS]
-    while pending:
-        words = pending.pop()
-        page = help_of(*words)
-        pending += [[*words, part["name"]] for part in page["commands"]]
+    for words, page in help_of_all().items():
         for row in page["exit_codes"]:
             own.setdefault((row["term"], row["text"]), []).append(f"`{' '.join(words)}`")
     rows = [(code, ", ".join(sorted(names)), text) for (code, text), names in (own | common).items()]
