@@ -137,6 +137,13 @@ def test_old_majority_yields_and_joins_by_the_advice(make_recommended):
     for member in lost:
         serves_nothing(member, IS_REPLACED)
     cluster.network.serve_dns()
+    for member in cluster.members:  # after a second power cut, the old machines are back first
+        member.kill()
+    for member in lost:
+        member.serve()
+    for member in lost:
+        serves_nothing(member, IS_REPLACED)
+    survivor.serve()
     for member in lost:
         join_empty(member)
     assert cluster.settles()["cluster_id"] != old_id
@@ -169,6 +176,12 @@ def test_production_restarts_beside_a_mistaken_recovery_and_both_sides_report_it
     join_empty(mistaken)
     assert cluster.settles()["cluster_id"] == old_id
     assert cluster.operator.witan("get", "/colour", *at(mistaken)) == "real"
+
+    for member in cluster.members:
+        member.stop()
+    for member in production:  # the flag has cleared the stored finding
+        member.serve("")
+    production[0].logs(READY)
 
 
 @pytest.mark.long

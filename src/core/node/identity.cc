@@ -54,10 +54,12 @@ Result<std::optional<Identity>> read_identity(env::Disk& disk, const std::string
       case 8: identity.removed = r.boolean(); break;
       case 9: identity.copy_mark = r.fixed64(); break;
       case 10: lineage = founding::decode_lineage(r.bytes()); break;
+      case 11: identity.successor = founding::decode_report(r.bytes()).value_or(founding::ServerReport()); break;
       default: break;
     }
   }
-  if (!r.ok() || !lineage) return std::unexpected(damaged(path).error());
+  const bool successor_is_unreadable = identity.successor && !identity.successor->lineage;
+  if (!r.ok() || !lineage || successor_is_unreadable) return std::unexpected(damaged(path).error());
   identity.lineage = std::move(*lineage);
   return std::optional<Identity>(std::move(identity));
 }
@@ -75,6 +77,7 @@ Result<> write_identity(env::Disk& disk, const std::string& directory, const Ide
   w.uint(8, identity.removed ? 1 : 0);
   if (identity.copy_mark != 0) w.fixed64(9, identity.copy_mark);
   if (identity.lineage != founding::Lineage()) w.bytes(10, encode_lineage(identity.lineage));
+  if (identity.successor) w.bytes(11, encode_report(*identity.successor));
   std::string head(kMagic);
   put_fixed32(head, crc32c(body));
   return env::replace_file(disk, directory, directory + "/identity", head + body);

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "core/node/founding/lineage.h"
+#include "core/node/founding/server_report.h"
 #include "core/raft/types.h"
 #include "foundation/base/result.h"
 #include "foundation/env/disk.h"
@@ -26,6 +27,8 @@ struct Identity {
   bool removed = false;    // the member was removed from the cluster, so the directory cannot be used any more
   uint64_t copy_mark = 0;  // not 0: the directory was found to be a copy, and may not run (core M19)
   founding::Lineage lineage{};
+  // The report of the cluster to which the member has yielded (core M20). The report has a lineage.
+  std::optional<founding::ServerReport> successor{};
 
   friend bool operator==(const Identity&, const Identity&) = default;
 };

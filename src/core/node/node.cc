@@ -102,6 +102,7 @@ struct Node::Core {
   Result<> recover();
   void on_removed();
   void on_original(const env::Address& original);
+  void on_successor(const founding::ServerReport& successor);
   void displace();
   void make_peers(Rng rng);
   void expect_replay(const AppliedState& applied, const raft::Initial& initial);
@@ -178,6 +179,11 @@ void Node::Core::on_original(const env::Address& original) {
   if (!start_check || identity.copy_mark != 0 || !start_check->is_copy_of(original.text())) return;
   if (const Result<> marked = start_check->mark_as_copy_of(original.text()); !marked)
     logger.error("the data directory cannot be marked as a copy: {}", marked.error().message);
+  displace();
+}
+
+void Node::Core::on_successor(const founding::ServerReport& successor) {
+  if (start_check) start_check->store_successor(successor);
   displace();
 }
 
@@ -273,7 +279,7 @@ ConsensusOptions Node::Core::consensus_options() {
                 .ignored_successor = options.ignored_successor,
                 .election = options.election};
   out.finder.own.lineage = complete_lineage(identity.lineage, !state->store().restore().skipped.spans.empty());
-  out.on_successor = [this] { displace(); };
+  out.on_successor = [this](const founding::ServerReport& successor) { on_successor(successor); };
   if (!identity.initial_configuration.empty()) out.finder.own.founders = first_members_of(identity);
   out.on_configuration = [this](const raft::Configuration& configuration) {
     std::vector<MemberInfo> members = list_members(configuration);

@@ -77,7 +77,7 @@ struct ConsensusOptions {
   bool leaves_when_slow = true;
   PaceWatch::ProcessorTime processor_time = nullptr;
   std::function<void(const raft::Configuration&)> on_configuration;
-  std::function<void()> on_successor;  // the member must yield (core M20)
+  std::function<void(const founding::ServerReport&)> on_successor;  // the member must yield (core M20)
 };
 
 class Consensus final : public peer::Handler, public ConsensusPort, private RaftHandler {

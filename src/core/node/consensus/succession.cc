@@ -7,6 +7,11 @@
 
 namespace witan::node {
 
+// An old report understates the successor's age, so outlives_successor() errs towards yielding.
+void Succession::recall(const founding::ServerReport& stored) {
+  if (replaces_own_cluster(stored)) successor_ = stored;
+}
+
 // Only addresses that this member has chosen count, because a drill has the key too, and could otherwise end
 // production.
 void Succession::consider(const Inquiry& inquiry, const raft::Configuration& members) {

@@ -16,6 +16,8 @@ class Succession {
   // `options` must outlive this object.
   Succession(const FinderOptions& options, Instant started) : options_(options), started_(started) {}
 
+  // Continues with the successor that an earlier process has found, unless the settings now ignore that cluster.
+  void recall(const founding::ServerReport& stored);
   // Takes the reports of a round into account. A successor that has fallen silent still counts, because its own restart
   // must not bring the old cluster back.
   void consider(const Inquiry& inquiry, const raft::Configuration& members);

@@ -1,5 +1,6 @@
 #include "core/node/consensus/vote_gate.h"
 
+#include <optional>
 #include <utility>
 #include <variant>
 
@@ -7,7 +8,7 @@
 
 namespace witan::node {
 
-VoteGate::VoteGate(const FinderOptions& options, RaftDriver& driver, peer::Peers& peers, Task yield)
+VoteGate::VoteGate(const FinderOptions& options, RaftDriver& driver, peer::Peers& peers, Yield yield)
     : options_(options), driver_(driver), peers_(peers), yield_(std::move(yield)),
       state_(options.yields && !planted(Bug::PredecessorServes) ? State::Closed : State::Open),
       succession_(options, driver.loop().now()) {}
@@ -42,12 +43,13 @@ void VoteGate::on_progress() {
   if (state_ != State::Asking) return;
   succession_.consider(*inquiry_, driver_.raft().configuration());
   const bool knows_all_seeds = !inquiry_->seeds().empty() && !inquiry_->awaits_any_of(inquiry_->seeds());
-  if (!succession_.successor() && (knows_all_seeds || inquiry_->is_over())) {
+  const std::optional<founding::ServerReport>& successor = succession_.successor();
+  if (!successor && (knows_all_seeds || inquiry_->is_over())) {
     state_ = State::Open;
     for (auto& [sender, envelope] : std::exchange(held_, {})) receive(std::move(envelope));
-  } else if (inquiry_->is_over()) {
+  } else if (successor && inquiry_->is_over()) {
     state_ = State::Yielded;
-    yield_();
+    yield_(*successor);
   }
 }
 

@@ -16,8 +16,10 @@ namespace witan::node {
 
 class VoteGate {
  public:
+  using Yield = Function<void(const founding::ServerReport& successor)>;
+
   // `yield` runs at most once, if the member must stop. The references must outlive this object.
-  VoteGate(const FinderOptions& options, RaftDriver& driver, peer::Peers& peers, Task yield);
+  VoteGate(const FinderOptions& options, RaftDriver& driver, peer::Peers& peers, Yield yield);
 
   // Passes a received message to raft. A message of the first election is passed later, or never.
   void receive(raft::Envelope envelope);
@@ -33,7 +35,7 @@ class VoteGate {
   const FinderOptions& options_;
   RaftDriver& driver_;
   peer::Peers& peers_;
-  Task yield_;
+  Yield yield_;
   State state_;
   Succession succession_;
   std::optional<Inquiry> inquiry_;

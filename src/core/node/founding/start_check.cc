@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -52,6 +53,7 @@ StartCheck::StartCheck(Parts parts, Function<void(const std::string&)> on_wait, 
     if (member.id == parts_.identity.member) recorded_ = recorded_addresses(member);
     all_recorded_.merge(recorded_addresses(member));
   }
+  if (parts_.finder.yields && parts_.identity.successor) succession_.recall(*parts_.identity.successor);
   timer_.start(Duration::zero(), [this] {
     const uint64_t cleared = parts_.options.cleared_copy_mark;
     if (cleared != 0 && cleared == parts_.identity.copy_mark) {
@@ -66,7 +68,8 @@ StartCheck::StartCheck(Parts parts, Function<void(const std::string&)> on_wait, 
 void StartCheck::begin() {
   if (parts_.identity.copy_mark != 0) return wait(advice_for_copy(parts_.options, parts_.identity.copy_mark));
   const bool has_rivals = parts_.members.members.size() > 1 || parts_.finder.yields;
-  if (!parts_.has_run || !has_rivals) return done_({});
+  const bool is_first_start = !parts_.has_run && !parts_.identity.successor;
+  if (is_first_start || !has_rivals) return done_({});
   ask();
 }
 
@@ -115,6 +118,7 @@ void StartCheck::end_round() {
   const std::string original = find_original();
   succession_.consider(*inquiry_, parts_.members);
   inquiry_.reset();
+  if (parts_.finder.yields) store_successor(succession_.successor());
   if (!original.empty() && is_copy_of(original)) {
     Result<> marked = mark_as_copy_of(original);
     return marked ? begin() : done_(std::move(marked));
@@ -134,6 +138,17 @@ void StartCheck::end_round() {
 Result<> StartCheck::mark_as_copy_of(const std::string& original) {
   log_.warn("member {} already runs at {}", parts_.options.name, printable(original));
   return store_mark(parts_.incarnation);
+}
+
+void StartCheck::store_successor(const std::optional<ServerReport>& successor) {
+  // Each round brings a newer report, which is not worth a write.
+  const auto id_of = [](const std::optional<ServerReport>& report) { return report ? report->cluster_id : 0; };
+  if (id_of(successor) == id_of(parts_.identity.successor)) return;
+  Identity changed = parts_.identity;
+  changed.successor = successor;
+  const Result<> stored = write_identity(parts_.environment.disk, parts_.options.data_dir, changed);
+  if (!stored) return log_.error("cannot store whether this cluster was replaced: {}", stored.error().message);
+  parts_.identity.successor = successor;
 }
 
 Result<> StartCheck::store_mark(uint64_t mark) {

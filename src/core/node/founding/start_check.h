@@ -5,7 +5,8 @@
 //   gets a mark, so that it does not take the place at the original's next restart (core M19).
 // * Another process runs as this member elsewhere, and this one is at its recorded address. The member waits for the
 //   end of that process.
-// * A successor has replaced the cluster (core M20).
+// * A successor has replaced the cluster (core M20). The directory stores that finding, because the successor may be
+//   down at the next start.
 #pragma once
 
 #include <cstdint>
@@ -40,6 +41,8 @@ class StartCheck {
   // True if another process of this member at the address `original` makes this directory the copy.
   bool is_copy_of(const std::string& original) const;
   Result<> mark_as_copy_of(const std::string& original);
+  // Stores the successor, or that there is none. An error is only logged, because it must not change the decision.
+  void store_successor(const std::optional<ServerReport>& successor);
 
  private:
   void begin();

@@ -162,6 +162,9 @@ void return_old_majority(Site& site) {
     site.violate("successor", "a member of the old majority does not yield");
   survivor.kill();
   site.run_for(seconds(6));
+  for (Machine* const machine : lost) machine->lose_power();
+  if (!all_wait_for(site, lost, "has replaced"))
+    site.violate("successor", "a member of the old majority forgets its successor at a restart");
 
   // The operator follows the advice. Removed servers have data of the old cluster too.
   survivor.start();
