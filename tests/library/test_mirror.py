@@ -361,11 +361,13 @@ def test_steps_of_the_manual_fail_over_and_back_twice(make_recommended):
         host.process.send_signal(signal.SIGCONT)
         assert host.process.wait(60) == 1
         assert "was promoted" in step("the usual mirror", 1)
+        assert "swap the source and the destination" in step("copy forward", 1)
         assert "extra      /config/stranded" in step("compare", 3)
         step("copy back")
         put(b, "y", turn)
         assert "was not promoted" in step("copy forward", 1)
         step("switch back")
+        assert "swap the source and the destination" in step("copy back", 1)
         step("copy forward")
         assert keys(a) == keys(b) == f"/config/x\tafter the failover\n/config/y\t{turn}\n"
 
@@ -378,6 +380,14 @@ def test_copy_is_promoted_at_a_full_quota(make_cluster, tmp_path):
         mirror.says("space exceeded")
         run(*pair.words, "--promote")
         assert mirror.says("was promoted").wait_exit() == 1
+
+
+def test_demotion_from_a_copy_that_was_never_promoted_keeps_the_newer_writes(pair):
+    run(*pair.words, "--once")
+    pair.source.put(b"/a/newer", b"1")
+    back = ("mirror", "/a/", "--endpoints", pair.servers[1].endpoint, "--to", pair.servers[0].endpoint)
+    assert "was not promoted" in run(*back, "--demote", code=1)
+    assert pair.source.value(b"/a/newer") == b"1"
 
 
 def test_second_failback_without_a_promotion_reports_the_extra_key(pair):
@@ -405,7 +415,7 @@ def test_overwrite_that_cannot_fit_deletes_nothing(make_cluster, tmp_path, kind)
         assert mesh.json_lines(run(*pair.words, "--promote", "--json", code=3)) == [{"revision": 0, "whole": False}]
         pair.source.put(b"/a/large", b"x" * 19_000)
         assert "was promoted" in run(*pair.words, "--overwrite", "--once", code=1)
-        run(*pair.words, "--demote")
+        run(*pair.words, "--demote", "--overwrite")
         assert pair.is_equal()
 
 
@@ -422,7 +432,7 @@ def test_released_mirror_closes_no_loop_and_leaves_a_promoted_copy_alone(pair, r
     if release != "d5b3b0e":
         assert pair.start("repair", releases.program(release), *pair.words, "--verify", "--repair").wait_exit() == 1
     assert pair.copy.value(b"/a/x") == b"new"
-    run(*pair.words, "--demote")
+    run(*pair.words, "--demote", "--overwrite")
     pair.source.put(b"/a/later")
     eventually(pair.is_equal)
 

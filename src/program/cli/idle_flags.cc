@@ -54,7 +54,6 @@ constexpr IdleFlags kIdleFlags[] = {
     {"archive", kFlagsOfConnection, kWith, "--verify"},
     {"mirror", "--to-cacert --to-cert --to-key --to-user", kWith, "--to-context"},
     {"mirror", "--once", kWith, "--verify --promote --demote"},
-    {"mirror", "--overwrite", kWith, "--demote"},
     {"mirror", "--ttl --metrics-listen", kWith, "--promote"},
 
     {"", "-token", kWith, "-token-file"},

@@ -1,6 +1,5 @@
 #include "recipes/mirror/loop_detector.h"
 
-#include <algorithm>
 #include <cstddef>
 #include <utility>
 
@@ -21,14 +20,6 @@ Error loop_through(const Flow& flow) {
           fmt::format("this mirror would close a loop, because another mirror writes keys of the destination to {} in "
                       "the source; stop that mirror, or end it with --promote",
                       quoted_key(flow.prefixes.destination))};
-}
-
-// `records` are those of the source. Clusters with equal ids cannot be told apart.
-bool is_copy_of_destination(const client::RangeResponse& records, const Prefixes& prefixes, uint64_t destination_id) {
-  const auto stored = std::ranges::find(records.kvs, checkpoint_key(prefixes.source), &client::KeyValue::key);
-  if (stored == records.kvs.end() || records.header.cluster_id == destination_id) return false;
-  const Result<Checkpoint> last = decode_checkpoint(stored->value);
-  return last && !last->promoted && last->cluster == destination_id && last->prefix == prefixes.destination;
 }
 
 }  // namespace
@@ -101,20 +92,12 @@ void LoopDetector::clear() {
 
 void LoopDetector::fail_with(const Error& error) { std::exchange(handlers_.on_error, nullptr)(error); }
 
-void check_no_reverse_mirror(const Clusters& clusters, uint64_t destination_id, Function<void(Result<>)> done) {
-  auto judge = [prefixes = clusters.prefixes, destination_id,
-                done = std::move(done)](const Result<client::RangeResponse>& records) mutable {
-    if (!records) return done(described(fmt::format("source, below {}", kMirrorRecords), records.error()));
-    for (const Flow& flow : flows_into(prefixes.source, records->kvs)) {
-      if (flow.cluster == destination_id && extended(flow, prefixes).prefixes.overlap())
-        return done(loop_through(flow));
-    }
-    if (!is_copy_of_destination(*records, prefixes, destination_id)) return done({});
-    done(fail(Code::Invalid,
-              "the source is a copy of the destination that was not promoted, so it may lack the destination's last "
-              "writes; mirror in the other direction with --once, and then with --promote"));
-  };
-  clusters.source.range(range_of(std::string(kMirrorRecords)), kRequestTimeout, std::move(judge));
+Result<> check_no_reverse_mirror(const client::RangeResponse& records, const Prefixes& prefixes,
+                                 uint64_t destination_id) {
+  for (const Flow& flow : flows_into(prefixes.source, records.kvs)) {
+    if (flow.cluster == destination_id && extended(flow, prefixes).prefixes.overlap()) return loop_through(flow);
+  }
+  return {};
 }
 
 }  // namespace witan::mirror

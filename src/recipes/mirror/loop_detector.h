@@ -54,7 +54,8 @@ class LoopDetector {
 };
 
 // The check for a mirror that takes no part in the election: refuses if a flow into the source has the id of the
-// destination, or if the source is an unpromoted copy of the destination. Errors name their cluster.
-void check_no_reverse_mirror(const Clusters& clusters, uint64_t destination_id, Function<void(Result<>)> done);
+// destination. `records` are the keys below kMirrorRecords in the source.
+Result<> check_no_reverse_mirror(const client::RangeResponse& records, const Prefixes& prefixes,
+                                 uint64_t destination_id);
 
 }  // namespace witan::mirror

@@ -42,7 +42,7 @@ Mirror::Mirror(client::Api& source, client::Api& destination, Options options, F
       log_(std::move(log)), started_(source.loop().now()), session_(destination, {options_.ttl}),
       election_(session_, election_name(options_.prefixes.destination)), timer_(source.loop()) {
   CHECK(options_.once || options_.intent != Intent::Repair, "two lasting repairs would displace each other for ever");
-  CHECK(!options_.demotes || (options_.once && options_.intent == Intent::Overwrite));
+  CHECK(options_.demotion == Demotion::None || (options_.once && options_.intent == Intent::Overwrite));
   const auto on_lost = [this](client::LeaseId lease) {
     if (!leadership_ || leadership_->lease != lease) return;
     leadership_.reset();
@@ -75,14 +75,15 @@ void Mirror::begin() {
 
 void Mirror::plan_overwrite(const Inspection& found) {
   const bool is_promoted = found.fence || decode_checkpoint(found.stored.value).value_or(Checkpoint()).promoted;
-  if (is_promoted && !options_.demotes) return on_error(promoted_copy());
+  if (is_promoted && options_.demotion == Demotion::None) return on_error(promoted_copy());
   if (!overwritable_) {
     overwritable_ = Overwritable{.stored_at = found.stored.mod_revision,
                                  .is_foreign = !found.continuable_checkpoint(options_.prefixes)};
   }
-  if (!found.fence) return rehearse(found);
-  overwritable_->fence = client::Compare::value(found.fence->key, client::CompareResult::Equal, found.fence->value);
-  check_no_reverse_mirror(clusters_, found.destination_id, attempt_->wrap([this, found](const Result<>& checked) {
+  if (options_.demotion == Demotion::None) return rehearse(found);
+  if (found.fence)
+    overwritable_->fence = client::Compare::value(found.fence->key, client::CompareResult::Equal, found.fence->value);
+  check_demotion(clusters_, found, options_.demotion, attempt_->wrap([this, found](const Result<>& checked) {
     checked ? rehearse(found) : on_error(checked.error());
   }));
 }

@@ -12,6 +12,7 @@
 #include "client/connection/election.h"
 #include "foundation/env/metrics.h"
 #include "recipes/mirror/copier.h"
+#include "recipes/mirror/demotion.h"
 #include "recipes/mirror/loop_detector.h"
 #include "recipes/mirror/verification.h"
 
@@ -31,9 +32,10 @@ struct Options {
   std::string name;   // shown in the election
   Duration ttl = seconds(10);
   Intent intent = Intent::Continue;
-  bool once = false;     // the mirror ends when the copy has all changes from before its start, and at any error
-  bool demotes = false;  // also overwrites a promoted copy, and ends its promotion; requires Overwrite and `once`
-  uint64_t id = 1;       // not 0; differs between all mirrors that could form a loop
+  bool once = false;  // the mirror ends when the copy has all changes from before its start, and at any error
+  // A demotion also overwrites a promoted copy, and ends its promotion. Requires Overwrite and `once`.
+  Demotion demotion = Demotion::None;
+  uint64_t id = 1;  // not 0; differs between all mirrors that could form a loop
 };
 
 class Mirror {

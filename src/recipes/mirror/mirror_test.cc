@@ -79,7 +79,9 @@ class MirrorTest : public testing::Test {
     }
     return *result;
   }
-  static Options demotion() { return {.intent = Intent::Overwrite, .once = true, .demotes = true}; }
+  static Options demotion(Demotion kind = Demotion::Forced) {
+    return {.intent = Intent::Overwrite, .once = true, .demotion = kind};
+  }
   int64_t refused_loops() const {
     return std::ranges::count_if(processes_, [](const Process& one) { return one.error().contains("close a loop"); });
   }

@@ -120,6 +120,11 @@ struct MirrorProcess {
   MirrorEnd destination;
 };
 
+mirror::Demotion demotion_of(const Arguments& arguments) {
+  if (!arguments.has("--demote")) return mirror::Demotion::None;
+  return arguments.has("--overwrite") ? mirror::Demotion::Forced : mirror::Demotion::Failback;
+}
+
 Result<mirror::Progress> mirror_until_end(const ClientCommand& command, const Arguments& arguments,
                                           mirror::Intent intent) {
   MirrorProcess process;
@@ -130,7 +135,7 @@ Result<mirror::Progress> mirror_until_end(const ClientCommand& command, const Ar
                                 .ttl = arguments.duration("--ttl", seconds(10)),
                                 .intent = intent,
                                 .once = arguments.has("--once") || intent == mirror::Intent::Repair || demotes,
-                                .demotes = demotes,
+                                .demotion = demotion_of(arguments),
                                 .id = os::random_seed() | 1U};
   client::Api& destination = *process.destination.api;
   if (command.keep_trying) destination.resumption().keep_trying();
@@ -270,7 +275,8 @@ CommandFamily mirror_command() {
       {"--verify", Kind::Switch, "compare the copy with the source, print the differences, and end"},
       {"--repair", Kind::Switch, "with --verify: remove the differences"},
       {"--promote", Kind::Switch, "for a failover: let no mirror write to the copy any more, and end"},
-      {"--demote", Kind::Switch, "for a failback: as --overwrite --once, and undo --promote"},
+      {"--demote", Kind::Switch,
+       "for a failback: make the destination a copy, and end; with --overwrite, even if it is the newer side"},
       {"--ttl", Kind::Duration, "the time after which another mirror replaces a silent one (default 10s)", "DURATION",
        false, 1000},
       {"--metrics-listen", Kind::Name, "serve the lag and other metrics at /metrics", "ADDRESS"},

@@ -1,0 +1,54 @@
+#include "recipes/mirror/demotion.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "recipes/mirror/loop_detector.h"
+
+namespace witan::mirror {
+namespace {
+
+// Returns the source's checkpoint, if the source is or was a copy of the destination. `records` are the source's.
+std::optional<Checkpoint> reverse_checkpoint(const client::RangeResponse& records, const Prefixes& prefixes,
+                                             uint64_t destination_id) {
+  const auto stored = std::ranges::find(records.kvs, checkpoint_key(prefixes.source), &client::KeyValue::key);
+  if (stored == records.kvs.end()) return std::nullopt;
+  Result<Checkpoint> last = decode_checkpoint(stored->value);
+  if (!last || last->cluster != destination_id || last->prefix != prefixes.destination) return std::nullopt;
+  return *std::move(last);
+}
+
+Result<> check_direction(const std::optional<Checkpoint>& reverse, const Inspection& found) {
+  if (reverse && !reverse->promoted) {
+    return fail(Code::Invalid,
+                "the source is a copy of the destination that was not promoted, so it may lack the destination's last "
+                "writes; mirror in the other direction with --once, and then with --promote");
+  }
+  if (!found.fence) return {};
+  // A repeated promotion rewrites the fence, so only the creation marks the failover.
+  const bool source_has_taken_over =
+      reverse && std::max(reverse->revision, reverse->comparing) >= found.fence->create_revision;
+  if (source_has_taken_over) return {};
+  return fail(Code::Invalid,
+              "the destination: it was promoted, and the source has none of its writes since then; for a failback, "
+              "swap the source and the destination. To discard those writes, as after a drill, add --overwrite");
+}
+
+}  // namespace
+
+void check_demotion(const Clusters& clusters, const Inspection& found, Demotion demotion,
+                    Function<void(Result<>)> done) {
+  auto judge = [prefixes = clusters.prefixes, found, demotion,
+                done = std::move(done)](const Result<client::RangeResponse>& records) mutable {
+    if (!records) return done(described(fmt::format("source, below {}", kMirrorRecords), records.error()));
+    Result<> has_no_loop = check_no_reverse_mirror(*records, prefixes, found.destination_id);
+    if (!has_no_loop || demotion == Demotion::Forced) return done(std::move(has_no_loop));
+    done(check_direction(reverse_checkpoint(*records, prefixes, found.destination_id), found));
+  };
+  clusters.source.range(range_of(std::string(kMirrorRecords)), kRequestTimeout, std::move(judge));
+}
+
+}  // namespace witan::mirror

@@ -1,0 +1,25 @@
+// The check of a demotion's direction. Both directions have the same command, and the wrong one would replace the
+// applications' writes by the state before the failover.
+//
+// The applications use the side that was promoted last. The source's checkpoint shows which side that is, without a
+// clock: the source has taken over only if it has copied the destination after the destination's promotion, and was
+// then promoted itself.
+#pragma once
+
+#include <cstdint>
+
+#include "recipes/mirror/inspection.h"
+
+namespace witan::mirror {
+
+enum class Demotion : uint8_t {
+  None,
+  Failback,  // only from a source that has taken over
+  Forced,    // also from an older source, as after a drill or a mistaken promotion
+};
+
+// Refuses a demotion in the wrong direction, or against a running mirror. Errors name their cluster.
+void check_demotion(const Clusters& clusters, const Inspection& found, Demotion demotion,
+                    Function<void(Result<>)> done);
+
+}  // namespace witan::mirror
