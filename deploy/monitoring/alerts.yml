@@ -150,6 +150,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "the tokens and intentions of {{ $labels.job }} are not up to date"}
+      - alert: WitanDnsTokenUnusable
+        expr: witan_dns_token_unusable{job=~"witan.*"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "DNS at {{ $labels.instance }} finds no services, because of its token"}
       - alert: WitanMeshSignerExpires
         expr: witan_mesh_signer_expiry_timestamp_seconds{job=~"witan.*"} - time() < 14 * 86400
         for: 10m

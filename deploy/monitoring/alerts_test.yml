@@ -299,6 +299,18 @@ tests:
             exp_annotations: {summary: "the tokens and intentions of witan are not up to date"}
   - interval: 1m
     input_series:
+      - series: 'witan_dns_token_unusable{job="witan", instance="n1"}'
+        values: '0 1x5'
+      - series: 'witan_dns_token_unusable{job="witan", instance="n2"}'
+        values: '0x6'
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: WitanDnsTokenUnusable
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, instance: n1}
+            exp_annotations: {summary: "DNS at n1 finds no services, because of its token"}
+  - interval: 1m
+    input_series:
       - series: 'witan_mesh_signer_expiry_timestamp_seconds{job="witan", instance="n1"}'
         values: 90000x30
     alert_rule_test:

@@ -283,11 +283,14 @@ def test_member_logs_why_its_token_finds_no_service(make_recommended):
     cluster = make_recommended()
     (machine,) = cluster.members
     eventually(lambda: explains("it has no token: run `witan grant dns --dns`"))
+    assert "DNS finds" not in cluster.operator.witan("status")
     cluster.operator.witan("consul", "acl", "set-agent-token", "dns", cluster.grant("dns").field("token"))
     eventually(lambda: explains("its token lacks service:read"))
     cluster.operator.witan("grant", "dns", "--dns")
     assert machine.run("dig @127.0.0.1 -p 8600 +short consul.service.consul").split() == [machine.address]
+    assert "DNS finds" not in cluster.operator.witan("status")
     cluster.operator.witan("grant", "dns", "--revoke")
+    assert "DNS finds no services at n1" in cluster.operator.witan("status")
     eventually(lambda: explains("its token is unknown"))
 
 

@@ -46,6 +46,8 @@ constexpr env::Metric kProblemsMetric{"witan_registry_problems", MetricKind::Gau
                                       "Unreadable keys; `witan services --problems` lists them."};
 constexpr env::Metric kQueriesMetric{"witan_consul_queries", MetricKind::Gauge, "Blocking queries without an answer."};
 constexpr env::Metric kRequestsMetric{"witan_consul_requests_total", MetricKind::Counter, "Requests to Consul's API."};
+constexpr env::Metric kDnsTokenMetric{"witan_dns_token_unusable", MetricKind::Gauge,
+                                      "1 if the token of DNS is unknown, or may read no service or no node."};
 
 registry::Settings with_options(const registry::Settings& stored, const Options& options) {
   return {options.kv_root.value_or(stored.kv_root), options.curator_prefixes.value_or(stored.curator),
@@ -418,6 +420,7 @@ void Server::measure(env::MetricPage& page) {
   impl_->http_.measure(page);
   impl_->encoder_.measure(page);
   impl_->dns_.measure(page);
+  add(kDnsTokenMetric, impl_->gate_.has_unusable_dns_token() ? 1 : 0);
   impl_->federation_->measure(page);
   impl_->authority_->measure(page);
   if (impl_->replicator_) impl_->replicator_->measure(page);

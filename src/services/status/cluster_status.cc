@@ -251,6 +251,18 @@ bool is_on_trial(const ClusterStatus& cluster) {
   return std::ranges::any_of(cluster.members, &MemberStatus::access_trial);
 }
 
+void add_dns_warning(const ClusterStatus& cluster, std::vector<std::string>& out) {
+  std::vector<std::string> names;
+  for (const MemberStatus& member : cluster.members) {
+    if (member.dns_token_unusable) names.push_back(name_of(member));
+  }
+  if (names.empty()) return;
+  out.push_back(
+      fmt::format("DNS finds no services at {}, because --dns-token is unknown or lacks permissions: use the token of "
+                  "`witan grant dns --dns`",
+                  fmt::join(names, ", ")));
+}
+
 void add_access_warnings(const ClusterStatus& cluster, std::vector<std::string>& out) {
   if (is_on_trial(cluster)) {
     out.emplace_back("access control is on trial and denies nothing; see `witan auth trial report`");
@@ -392,6 +404,7 @@ std::vector<std::string> warnings_of(const ClusterStatus& cluster) {
   add_zone_warnings(cluster, out);
   add_prefix_warnings(cluster, out);
   add_access_warnings(cluster, out);
+  add_dns_warning(cluster, out);
   return out;
 }
 

@@ -82,10 +82,11 @@ struct MemberStatus {
   uint32_t max_feature_level = 0;
   // The time until the first of its own certificates expires, by this machine's clock; none: no TLS.
   std::optional<int64_t> certificate_left_s = {};
-  bool refuses_caller = false;             // `error` is a refusal of access control
-  double slow_syncs = 0;                   // the share of the last writes of its log that were slow
-  bool listed = true;                      // false: an endpoint that is not in the list of members, or there is no list
-  bool access_trial = false;               // access control is on trial
+  bool refuses_caller = false;  // `error` is a refusal of access control
+  double slow_syncs = 0;        // the share of the last writes of its log that were slow
+  bool listed = true;           // false: an endpoint that is not in the list of members, or there is no list
+  bool access_trial = false;    // access control is on trial
+  bool dns_token_unusable = false;
   std::string unprotected_peer_port = {};  // the port, if any process can act as a member there; else empty
   bool spare = false;                      // a learner that stands by to replace a failed voter
   std::optional<uint64_t> durable = {};    // the last index on its disk

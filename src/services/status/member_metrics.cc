@@ -169,6 +169,7 @@ void read_metrics(const MetricsAnswer& answer, MemberStatus& status) {
   status.max_feature_level = level_in(answer.text, "witan_max_feature_level");
   status.slow_syncs = metric(answer.text, "witan_disk_slow_sync_ratio").value_or(0);
   status.access_trial = metric(answer.text, "witan_access_trial") == 1;
+  status.dns_token_unusable = metric(answer.text, "witan_dns_token_unusable") == 1;
   status.unprotected_peer_port = unprotected_peer_port(answer.text);
   status.clock_ms = clock_difference_ms(answer);
   status.certificate_left_s = certificate_left_s(answer, Certified::Member);

@@ -106,6 +106,8 @@ std::string_view Gate::dns_obstacle() {
   return token_of(credentials).empty() ? "it has no token" : "its token lacks service:read or node:read";
 }
 
+bool Gate::has_unusable_dns_token() { return !settings().dns_token.empty() && !dns_obstacle().empty(); }
+
 // ---- Guards
 
 Result<> Gate::authorize(const Route& route, Request& request) {

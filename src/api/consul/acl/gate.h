@@ -45,6 +45,8 @@ class Gate {
   Clearance dns_clearance();
   // Says why these rights hide every service from DNS; empty if they do not.
   std::string_view dns_obstacle();
+  // False without --dns-token, because many clusters never use their DNS.
+  bool has_unusable_dns_token();
 
   // Authorizes a new request, applies the rate limit, and sets the request's clearance and author. `done` may run
   // within this call.
