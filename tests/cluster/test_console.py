@@ -521,7 +521,7 @@ def test_nodes_and_access_have_filters_and_links(page, tmp_path):
 def test_first_page_names_failing_applications_until_they_are_repaired(page, tmp_path):
     with failing_applications.started(tmp_path) as server:
         page.open(server.endpoint).sees("Healthy").sees(
-            "Service pay: 1 of 1 instance critical",
+            "Service pay: 1 of 1 instance critical down",
             "Service web: 1 of 2 instances critical",
             "Queue /shop/Mail: 1 failed task",
             "Placement /shop/db: 1 partition without a primary, 1 failed replica",
@@ -531,7 +531,8 @@ def test_first_page_names_failing_applications_until_they_are_repaired(page, tmp
         assert "api" not in page.text(".attention")
         picture(page, "failing")
         page.click("/shop/Mail").sees("welcome").click("Tasks").sees("/shop/Mail 1 failed task 1 0 0 0 1 0 0")
-        page.click("Placements").sees("1 missing replica").click("Cluster").sees("need attention")
+        page.click("Placements").sees("1 missing replica").click("Locks").sees("controller of /shop/db: a")
+        page.click("Cluster").sees("need attention")
         server.repair()
         page.sees("No service, queue, placement or configuration", within=".attention.good")
         page.click("Configurations").sees("/shop/limits ok 2 1 0")

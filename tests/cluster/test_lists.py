@@ -41,6 +41,7 @@ def figures(server):
 
 def test_commands_console_and_metrics_agree_before_and_after_a_repair(tmp_path):
     with failing_applications.started(tmp_path) as server:
+        assert "controller of /shop/db: a" in witan("list", "locks", endpoints=server.endpoint)
         rows = [row for kind in ("queues", "placements", "configurations") for row in listed(server, kind)]
         assert {row["name"]: row["problems"] for row in rows} == {
             "/shop/Mail": ["1 failed task"],

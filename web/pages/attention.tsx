@@ -4,6 +4,7 @@ import { call } from "../api";
 import { utf8, visible } from "../bytes";
 import { duration } from "../format";
 import { type Live, useLive } from "../live";
+import { Badge } from "../parts";
 import { href } from "../route";
 import { RecipeLink, type RecipeState, type Survey } from "./recipes";
 import type { Service } from "./services";
@@ -24,9 +25,10 @@ const More = ({ count, noun, page }: { count: number; noun: string; page: string
 
 const FailingServices = ({ services }: { services: Service[] }): JSX.Element => (
   <>
-    {services.slice(0, SHOWN).map(({ name, problems }) => (
+    {services.slice(0, SHOWN).map(({ name, problems, passing, warning, critical }) => (
       <li key={name}>
-        Service <a href={href("services", { name: utf8(name) })}>{visible(name)}</a>: {problems?.join(", ")}
+        Service <a href={href("services", { name: utf8(name) })}>{visible(name)}</a>: {problems?.join(", ")}{" "}
+        {critical > 0 && passing + warning === 0 && <Badge tone="bad">down</Badge>}
       </li>
     ))}
     <More count={services.length} noun="service" page="services" />

@@ -69,6 +69,7 @@ async function readCluster(): Promise<Cluster> {
 function quorumText({ voters, failures_survived: spare = 0 }: Status): string {
   if (voters === undefined) return "This member does not know the other members yet.";
   if (spare < 0) return `The quorum is lost: it needs ${counted(-spare, "more voter")} of ${voters}.`;
+  if (voters === 1) return "One voter: no fault tolerance.";
   if (spare === 0) return `The quorum of ${counted(voters, "voter")} survives no further failure.`;
   return `The quorum of ${counted(voters, "voter")} survives ${counted(spare, "failure")}.`;
 }
@@ -97,7 +98,11 @@ function Verdict({ status, revision }: Cluster): JSX.Element {
           Cluster {status.cluster_id}, revision {number(revision)}
         </span>
       </p>
-      {status.backup_known === false && <p>There is no backup yet.</p>}
+      {status.backup_known === false && (
+        <p>
+          <Badge tone="warn">There is no backup yet</Badge>
+        </p>
+      )}
       {status.backup_age_s !== undefined && <p>The newest backup is {duration(1000 * status.backup_age_s)} old.</p>}
       <Lines label="Problems" lines={status.complaints} />
       <Lines label="What to do" lines={status.advice} />

@@ -1,9 +1,9 @@
 // The pages Locks and Groups. docs/internals/formats/synchronization.md and messages.md have their keys.
 import { type Key, keyOf, type RawKey } from "../api";
-import { show, utf8, visible } from "../bytes";
+import { asText, recordOf, show, utf8, visible } from "../bytes";
 import { counted, number, time } from "../format";
 import { Badge, KeyLink, Preview, Table } from "../parts";
-import { MESSAGING, SYNCHRONIZATION } from "../recipe_keys";
+import { MESSAGING, PLACEMENT, SYNCHRONIZATION } from "../recipe_keys";
 import { href, type Query } from "../route";
 import { EndButton, type Holders, HolderText } from "./holders";
 import { Recipes } from "./recipes";
@@ -38,6 +38,13 @@ function roleOf(line: Line, keys: Key[], place: number): string {
   if (line.kind === "election") return place === 0 ? "leads" : "waits";
   const shares = line.kind !== "lock" && keys.slice(0, place + 1).every((one) => isShared(line, one));
   return place === 0 || shares ? "holds" : "waits";
+}
+
+/** Explains the record of a placement's controller. */
+function controllerText(line: Line, { value }: Key): string | undefined {
+  const folder = `${atob(line.name)}/`;
+  const name = folder.endsWith(PLACEMENT.controllers) && asText(recordOf(value)?.name);
+  return name ? `controller of ${show(folder.slice(0, -PLACEMENT.controllers.length))}: ${visible(name)}` : undefined;
 }
 
 const SessionLink = ({ id }: { id: string }): JSX.Element => (
@@ -95,9 +102,7 @@ function Lock({ line, holders, refresh }: { line: Line; holders: Holders; refres
             <td>
               <HolderText holder={holders[key.lease ?? ""]} />
             </td>
-            <td>
-              <Preview value={key.value} size={key.size} />
-            </td>
+            <td>{controllerText(line, key) ?? <Preview value={key.value} size={key.size} />}</td>
             <td className="whole">{time(key.created_ms)}</td>
             <td className="n">
               <KeyLink name={key.key}>{key.created}</KeyLink>

@@ -27,6 +27,7 @@
 #include "program/cli/terminal.h"
 #include "services/discovery/rows.h"
 #include "services/inventory/key_forms.h"
+#include "services/inventory/recipe_keys.h"
 #include "services/inventory/recipe_state.h"
 #include "services/status/cluster_status.h"
 
@@ -44,11 +45,13 @@ class Row {
   Row& text(std::string_view name, std::string_view bytes) {
     return add(name, bytes.empty() ? "-" : one_line_of(bytes), json_field(name, bytes));
   }
-  // Only the table cuts the value.
-  Row& value(std::string_view bytes) {
+  // Only the table cuts the value, or shows its `meaning` instead.
+  Row& value(std::string_view bytes, std::string_view meaning = {}) {
     constexpr size_t kShownBytes = 60;
     text("value", bytes);
-    if (bytes.size() > kShownBytes) cells_.back() = one_line_of(bytes.substr(0, kShownBytes)) + "...";
+    const std::string_view shown = meaning.empty() ? bytes : meaning;
+    if (!shown.empty())
+      cells_.back() = one_line_of(shown.substr(0, kShownBytes)) + (shown.size() > kShownBytes ? "..." : "");
     return *this;
   }
   Row& number(std::string_view name, uint64_t count) {
@@ -177,6 +180,15 @@ Result<> add_consul_locks(const Client& client, const std::string& prefix, Locks
   });
 }
 
+// Explains the record of a placement's controller. Returns an empty text for any other lock.
+std::string controller_of(const std::string& lock, std::string_view value) {
+  const std::string folder = lock + '/';
+  if (!folder.ends_with(inventory::placement::kControllers)) return {};
+  const std::string placement = folder.substr(0, folder.size() - inventory::placement::kControllers.size());
+  const std::string name = wire::JsonDocument(value).root()["name"].text();
+  return name.empty() ? "" : fmt::format("controller of {}: {}", placement, name);
+}
+
 Result<Rows> read_locks(const Client& client, const std::string& prefix) {
   Locks locks = TRY(read_locks_and_groups(client, prefix));
   if (const Result<> added = add_consul_locks(client, prefix, locks); !added) {
@@ -188,7 +200,9 @@ Result<Rows> read_locks(const Client& client, const std::string& prefix) {
   for (const auto& [id, lock] : locks) {
     if (lock.kind.is_group()) continue;
     Row& row = rows.emplace_back().text("name", id.first).text("kind", lock.kind.name());
-    row.number("clients", lock.clients).text("holder", lock.session).value(lock.value);
+    row.number("clients", lock.clients)
+        .text("holder", lock.session)
+        .value(lock.value, controller_of(id.first, lock.value));
   }
   return rows;
 }
