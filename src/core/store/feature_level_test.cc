@@ -1,6 +1,9 @@
 #include "core/store/feature_level.h"
 
 #include <string>
+#include <utility>
+#include <variant>
+#include <vector>
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>
@@ -15,6 +18,22 @@ namespace {
 void mark(Store& store, uint32_t level) {
   const Blob bytes = encode_mark(level);
   store.apply(store.applied_index() + 1, decode(bytes.view()).value(), false);
+}
+
+// The encoder gives level 1 to a kind of command that it has no rule for, and an old member would then fail on it.
+TEST(FeatureLevel, EachKindOfCommandStatesTheLevelThatIntroducedIt) {
+  const std::vector<std::pair<Body, uint32_t>> rows = {
+      {Nothing{}, 1},        {Put{}, 1},          {DeleteRange{}, 1}, {Range{}, 1},           {Txn{}, 1},
+      {Compact{}, 1},        {LeaseGrant{}, 1},   {LeaseRevoke{}, 1}, {LeaseCheckpoint{}, 1}, {AlarmChange{}, 1},
+      {SettingsChange{}, 1}, {ZnodeTxn{}, 2},     {ZnodeReads{}, 2},  {SessionOpen{}, 2},     {SessionAttach{}, 2},
+      {LeaseCleanup{}, 3},   {AccessChange{}, 6}, {QuotaChange{}, 8}, {Revert{}, 9},          {BackupNote{}, 9},
+      {RestoreStep{}, 11}};
+  ASSERT_EQ(rows.size(), std::variant_size_v<Body>) << "each alternative of store::Body needs a row";
+  for (size_t kind = 0; kind < rows.size(); ++kind) {
+    const auto& [body, level] = rows[kind];
+    EXPECT_EQ(body.index(), kind);
+    EXPECT_EQ(needed_level(encode(Command{.body = body}).view()), level) << "alternative " << kind;
+  }
 }
 
 TEST(FeatureLevel, TheEndOfALargeLeaseIsOneEntryAtLevel2) {
