@@ -18,10 +18,10 @@ cd "$1"
 pivot_root . mnt
 exec /usr/bin/env -i -C /witan PATH=/usr/sbin:/usr/bin HOME=/root LANG=C.UTF-8 bash -ec "umount -l /mnt; $2"
 """
-# The server has a network of its own, because it takes the default ports. `--help` only installs the packages of
-# `./dev run`, which needs the machine's network.
+# The server has a network of its own, because it takes the default ports. The packages of `./dev run` are
+# installed first, because that needs the machine's network.
 SERVE = """
-./dev run --help > /dev/null
+tools/packages.sh run
 apt-get install -qq --no-install-recommends curl etcd-client iproute2
 unshare --net bash -ec '
   ip link set lo up
