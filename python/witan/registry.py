@@ -5,7 +5,7 @@ import warnings
 import weakref
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Literal
+from typing import Literal, NamedTuple
 
 from witan import _native, errors
 from witan._codec import Data, Duration, decode, encode, expect
@@ -16,7 +16,18 @@ from witan.streams import Stream
 
 Health = Literal["passing", "warning", "critical"]
 Balance = Literal["round-robin", "random-of-two"]
-_NO_VIEW = (0, ())
+
+
+class _RawView(NamedTuple):
+    """The fields of witan::ServiceView. A wait for the next view needs only the number of the last one."""
+
+    number: int = 0  # 0: no view is known yet
+    instances: object = ()
+
+
+def _keep_alive(kept: object, *, while_exists: object) -> None:
+    """A finalizer holds its arguments until it has run."""
+    weakref.finalize(while_exists, lambda _: None, kept).atexit = False
 
 
 @dataclass(frozen=True)
@@ -101,7 +112,7 @@ class Service(Handle[Mode]):
         """
         pick = self._inner.pick(key)
         instance = decode(Instance, pick.instance())
-        weakref.finalize(instance, id, pick).atexit = False  # keeps `pick`
+        _keep_alive(pick, while_exists=instance)
         return instance
 
     def report_failure(self, instance: Instance) -> None:
@@ -130,9 +141,9 @@ class Service(Handle[Mode]):
         """Yields the instances, now and after changes."""
         return Stream(
             self,
-            lambda last: self._inner.on_next((last[0], ()) if last else _NO_VIEW),
-            lambda raw: [decode(list[Instance], checked(raw)[1])],
+            lambda last: self._inner.on_next(_RawView(number=_RawView(*last).number) if last else _RawView()),
+            lambda raw: [decode(list[Instance], _RawView(*checked(raw)).instances)],
         )
 
     def _first_view(self) -> _native.Channel:
-        return expect(_native.Channel, self._object.on_next(_NO_VIEW))
+        return expect(_native.Channel, self._object.on_next(_RawView()))

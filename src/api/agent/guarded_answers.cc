@@ -17,6 +17,9 @@ std::string joined_rows(const ListRows& rows) {
 
 }  // namespace
 
+// The member appends the facts to the list as its last element, which the caller must not get:
+//   from the member  [ROW, ROW, {"witan-guard":FACTS}]
+//   to the caller    [ROW, ROW], with the rows that the guard keeps
 std::optional<GuardedAnswer> guard_http_list(GuardedLists& lists, const ListAnswer& answer) {
   const wire::JsonDocument document(answer.json);
   std::vector<wire::Json> items = document.root().items();
@@ -37,6 +40,9 @@ std::optional<GuardedAnswer> guard_http_list(GuardedLists& lists, const ListAnsw
   return GuardedAnswer{joined_rows(rows), kept};
 }
 
+// The facts are a field beside the records:
+//   from the member  {"version":V, "datacenter":D, "records":[[KEY,VALUE], ...], "witan-guard":FACTS}
+//   to the resolver  the same without the facts, and with the rows that the guard keeps
 // The row of an instance is its record, and the record of its check if that follows.
 std::optional<GuardedAnswer> guard_dns_part(GuardedLists& lists, const ListAnswer& answer) {
   const wire::JsonDocument document(answer.json);
@@ -55,6 +61,7 @@ std::optional<GuardedAnswer> guard_dns_part(GuardedLists& lists, const ListAnswe
       last->text += ',' + record.encoded();
     }
   }
+  // The head ends with `"records":`, and leaves the brace of the object open.
   const std::string head = dns::part_head(in["datacenter"].text(), in["version"].text());
   if (!document.check()) return {};
   const size_t kept = lists.apply(answer.key, answer.service, *facts, rows);

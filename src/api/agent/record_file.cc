@@ -74,7 +74,11 @@ void RecordFile::changed() {
 }
 
 void RecordFile::flush(Function<void(Result<>)> done) {
-  if (!changed_) return saving_ ? after_this_save_.push_back(std::move(done)) : done(Result<>());
+  if (!changed_ && !saving_) return done({});
+  if (!changed_) {  // the running save contains all changes
+    after_this_save_.push_back(std::move(done));
+    return;
+  }
   after_next_save_.push_back(std::move(done));
   if (!saving_) save();
 }

@@ -41,7 +41,7 @@ class SharedFile final : public env::File {
   Result<> truncate(uint64_t size) override { return file_->truncate(size); }
   Result<uint64_t> size() override { return file_->size(); }
 
-  // The error Io would make the retention free space in the bucket.
+  // The archiver takes the error Io for a full archive, and deletes old backups. A full TMPDIR must not cause that.
   template <class T>
   static Result<T> local(Result<T> result) {
     if (result) return result;

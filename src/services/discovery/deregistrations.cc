@@ -2,9 +2,13 @@
 
 #include <utility>
 
+#include "foundation/base/check.h"
+
 namespace witan::discovery {
 
-void Deregistrations::on_put(std::string_view key) {
+void Deregistrations::on_put(std::string_view key) { forget(key); }
+
+void Deregistrations::forget(std::string_view key) {
   const auto found = by_key_.find(key);
   if (found == by_key_.end()) return;
   by_age_.erase(found->second.number);
@@ -20,10 +24,12 @@ void Deregistrations::on_deleted(std::string_view key, const store::Version& las
 
 void Deregistrations::end_revision() {
   for (const registry::Service& each : finder_.finish()) {
+    forget(each.source.key);
     by_key_[each.source.key] = {each.name, each.node, each.id, ++last_number_};
     by_age_[last_number_] = each.source.key;
     if (by_age_.size() > kMaxRemembered) by_key_.erase(by_age_.extract(by_age_.begin()).mapped());
   }
+  CHECK(by_key_.size() == by_age_.size(), "the two indexes have the same instances");
 }
 
 std::vector<registry::Service> Deregistrations::of(std::string_view service) const {

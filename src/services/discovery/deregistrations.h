@@ -27,6 +27,8 @@ class Deregistrations {
   std::vector<registry::Service> of(std::string_view service) const;
 
  private:
+  void forget(std::string_view key);
+
   struct Gone {
     std::string name;
     std::string node;

@@ -24,7 +24,9 @@ std::optional<Reply> refuse_guest(const wire::Http1Request& http, const env::Pee
     const Clearance agent = TRY(context.gate.identify({.token = std::string(secret), .subject = ""}));
     return agent.check({auth::Resource::Node, auth::Verb::Write, node}, view);
   };
-  if (!knows_secret(http, view.options().mesh) && admits(""))
+  // A token proves nothing if anyone may write the node. The shared secret must then take its place.
+  const bool anonymous_may_write_node = admits(/*secret=*/"").has_value();
+  if (anonymous_may_write_node && !knows_secret(http, view.options().mesh))
     return text_reply(kAgentRefused, "auto_encrypt needs the `encrypt` of the servers in the files of this agent");
   // The guard of a report demands the same right, and its refusal leaves the agent connected for a new token.
   if (http.target == kReportPath) return std::nullopt;

@@ -35,7 +35,9 @@ Result<std::unique_ptr<env::Disk>> disk_of(const std::string& path) {
 
 Result<bool> is_folder(env::Disk& disk, const std::string& path) {
   const auto names = disk.list(path);
-  if (names || !is_bucket_url(path) || names.error().code == Code::NotFound) return names.has_value();
+  if (names) return true;
+  const bool bucket_has_failed = is_bucket_url(path) && names.error().code != Code::NotFound;
+  if (!bucket_has_failed) return false;
   return names.error();
 }
 

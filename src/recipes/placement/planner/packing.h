@@ -16,6 +16,9 @@
 
 namespace witan::placement::planner {
 
+// A *row* is a partition: the list of the hosts that have its replicas. A host has two kinds of limits. Host::capacity
+// limits the number of its replicas, and Host::capacities limits the sum of their weights in each dimension.
+//
 // The *utilisation* of a host is the highest share of a capacity that its replicas take.
 //
 // The *strain* of a host is the sum of the 16th powers of these shares. The planner lowers the strain of all hosts in

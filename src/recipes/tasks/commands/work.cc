@@ -29,6 +29,10 @@
 namespace witan::cli {
 namespace {
 
+// The code of a handler's error tells the worker whether the task gets another attempt.
+Error fail_with_retry(std::string message) { return {Code::Io, std::move(message)}; }
+Error fail_without_retry(std::string message) { return {Code::Invalid, std::move(message)}; }
+
 // A supervisor that signals all processes of a worker reaches the last one within this time.
 constexpr Duration kSignalSpread = seconds(2);
 // A wrapper, such as sudo, passes on a signal that the supervisor has also sent to the worker. SignalQueue drops only
@@ -75,7 +79,7 @@ class TaskProgram {
                      .survivors = os::Survivors::DaemonsAfterSuccess});
     if (!job && job.error().code != Code::Exhausted) return give_up(task, job.error());
     // Another attempt would write too much again.
-    Result<std::string> outcome = job ? conclude(task, *std::move(job)) : Error{Code::Invalid, job.error().message};
+    Result<std::string> outcome = job ? conclude(task, *std::move(job)) : fail_without_retry(job.error().message);
     report(task, outcome ? "" : outcome.error().message);
     return outcome;
   }
@@ -88,7 +92,7 @@ class TaskProgram {
   // Converts the end of the program to the result of a TaskHandler. Releases the task if the worker stops.
   Result<std::string> conclude(TaskAttempt& task, os::JobResult job) {
     // A program that was asked to stop may exit with 0 although its work is incomplete.
-    if (job.stopped) return fail(Code::Io, "stopped");
+    if (job.stopped) return fail_with_retry("stopped");
     if (job.exit_code == 0) return std::move(job.output);
 
     // 1. A supervisor sends SIGTERM to each process. 2. The program ends. 3. The worker gets its signal.
@@ -99,9 +103,9 @@ class TaskProgram {
     const bool is_final = final_codes_.contains(job.exit_code);
     if (stop.stop_requested() && (signalled || !is_final)) {
       task.release();
-      return fail(Code::Io, "stopped: " + job.failure());
+      return fail_with_retry("stopped: " + job.failure());
     }
-    return fail(is_final ? Code::Invalid : Code::Io, job.failure());
+    return is_final ? fail_without_retry(job.failure()) : fail_with_retry(job.failure());
   }
 
   // A worker that cannot start its program would spend the attempts of all tasks.
