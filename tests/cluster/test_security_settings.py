@@ -21,7 +21,7 @@ class Row(NamedTuple):
     allowed: str = ""
     denied: str = ""
     only_original: str = ""  # attempts that only the original allows
-    only_witan: str = ""  # intended differences, which docs/operate/tls.md describes
+    only_witan: str = ""  # intended differences, which docs/reference/tls.md describes
     refusal: str = ""  # Witan does not start, and prints this text
 
 
