@@ -108,6 +108,24 @@ def test_clients_go_on_with_their_tokens_and_a_repetition_follows_changes(new, s
     assert new.shop.consul("GET", "/v1/catalog/service/db").json
 
 
+def test_prune_takes_only_the_links_from_the_roles_of_etcd(new, stack, tmp_path):
+    old, operator = start_server(stack, tmp_path, "old"), new.operator
+    roles = [old.ask("PUT", "acl/role", {"Name": name, "ServiceIdentities": [{"ServiceName": "web"}]})
+             for name in ("both", "consul")]
+    run_import(old, new)
+    for role in ("both", "etcd"):
+        operator.witan("auth", "role", "grant", role, "readwrite", f"/{role}")
+        operator.witan("auth", "user", "grant", "shop", role)
+    for role in roles:
+        old.ask("DELETE", f"acl/role/{role['ID']}")
+    assert counts(run_import(old, new, "--prune"), "surplus") == {"roles": 2}
+    for key in ("/both", "/etcd"):
+        new.shop.witan("put", key, "still allowed")
+    assert "ServiceIdentities" not in new.ask("GET", "acl/role/name/both")
+    assert new.send("GET", "acl/role/name/consul").status == 404
+    assert run_import(old, new, "--prune")["surplus"] == []
+
+
 def test_import_needs_the_context_of_an_administrator_and_names_the_end_of_open_access(new, stack, tmp_path):
     old = start_server(stack, tmp_path, "old", acl={})
     old.ask("PUT", "kv/app/colour", "blue")

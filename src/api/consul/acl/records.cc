@@ -97,6 +97,11 @@ const auth::LoginRecord* method_with_name(const auth::Tables& tables, std::strin
   return exact != nullptr ? exact : only_namesake(tables.methods, &auth::LoginRecord::id, name);
 }
 
+bool is_used_by_etcd(const auth::Tables& tables, const auth::Role& role) {
+  const auto has_role = [&](const auth::User& user) { return std::ranges::count(user.roles, role.name) > 0; };
+  return !role.grants.empty() || std::ranges::any_of(tables.users, has_role);
+}
+
 const auth::Role* role_with_id(const auth::Tables& tables, std::string_view id) {
   const auto found = std::ranges::find(tables.roles, id, &auth::Role::id);
   return id.empty() || found == tables.roles.end() ? nullptr : &*found;

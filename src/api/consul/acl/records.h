@@ -24,6 +24,8 @@ const auth::LoginRecord* method_with_name(const auth::Tables& tables, std::strin
 
 // Null if there is none.
 const auth::Role* role_with_id(const auth::Tables& tables, std::string_view id);
+// Whether the role has permissions on keys, or a user. Consul's API shows neither.
+bool is_used_by_etcd(const auth::Tables& tables, const auth::Role& role);
 
 // The id of the record that a PUT creates or replaces. `exists`: a record has the id in the path. Error: NotFound.
 Result<std::string> id_for_put(const AclCall& call, std::string_view noun, bool exists);

@@ -45,9 +45,11 @@ Result<> replace_role(const AclCall& call, const auth::Role& role, const std::st
 
 Result<Reply> list_roles(const AclCall& call) {
   const std::string_view policy = call.request.target.get("policy");
+  const bool only_of_etcd = call.request.target.has("used-by-etcd");  // for `witan import consul`
   wire::JsonWriter out;
   out.open('[');
   for (const auth::Role& role : call.tables.roles) {
+    if (only_of_etcd && !is_used_by_etcd(call.tables, role)) continue;
     if (policy.empty() || std::ranges::count(role.links.policies, policy) > 0) out.raw(role_json(call.tables, role));
   }
   return json_reply(out.close(']').take());

@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 #include <vector>
+#include "api/consul/acl/records.h"
 #include "services/mesh/roots.h"
 
 namespace witan::api::consul {
@@ -124,8 +125,7 @@ class AccessStep {
     }
     for (const auth::Role& role : own_.roles) {
       if (saved_.role(role.name) != nullptr || is_full()) continue;
-      const auto has_role = [&](const auth::User& user) { return std::ranges::count(user.roles, role.name) > 0; };
-      if (role.grants.empty() && std::ranges::none_of(own_.users, has_role)) {
+      if (!is_used_by_etcd(own_, role)) {
         remove(change_.removed_roles, role.name);
       } else if (role.links != auth::Links()) {
         put(&auth::Tables::roles, {role.name, role.id, role.description, role.grants}, &role);

@@ -30,7 +30,7 @@ struct ConsulCopy {
   std::vector<std::string> not_carried{};  // records, each with its cause
   std::vector<std::string> notes{};        // kinds of state that no import carries
   std::vector<std::string> surplus{};      // the first kListedSurplus records of each kind that only Witan has
-  std::set<std::string> granted{};  // ids of the tokens, roles and policies of `witan grant`, which are no surplus
+  std::set<std::string> spared{};          // the ids of the records that --prune leaves alone
 
   // Lists a record that Witan refuses. Returns only the error of an outage, which ends the import.
   Result<> excuse(std::string_view record, const Error& error);

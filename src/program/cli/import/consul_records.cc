@@ -6,6 +6,7 @@
 #include <string>
 #include "foundation/http/consul_error.h"
 #include "foundation/wire/granted_token.h"
+#include "foundation/wire/json_object.h"
 #include "program/cli/import/consul_copy.h"
 #include "program/cli/import/consul_kinds.h"
 
@@ -61,19 +62,38 @@ Result<> find_granted_records(ConsulCopy& copy) {
   const wire::JsonDocument tokens(TRY(get_from(copy.target, ConsulUrl("acl/tokens"))));
   for (const wire::Json token : tokens.root().items()) {
     if (wire::grant_of_token(token).empty()) continue;
-    copy.granted.insert(token["AccessorID"].text());
+    copy.spared.insert(token["AccessorID"].text());
     for (const char* const links : {"Roles", "Policies"}) {
-      for (const wire::Json link : token[links].items()) copy.granted.insert(link["ID"].text());
+      for (const wire::Json link : token[links].items()) copy.spared.insert(link["ID"].text());
     }
   }
   return tokens.check();
 }
 
-// Returns the number of records that only Witan has, without the token of the import and without grants.
+// The APIs share their roles. So --prune takes from a role of etcd's clients only what Consul can give, its links.
+// An earlier release ignores the parameter, and so keeps all roles.
+Result<> spare_roles_of_etcd(ConsulCopy& copy, ConsulRecords& stored) {
+  const wire::JsonDocument roles(TRY(get_from(copy.target, ConsulUrl("acl/roles").with("used-by-etcd"))));
+  for (const wire::Json role : roles.root().items()) {
+    const auto found = stored.by_id.find(role["ID"].text());
+    if (found == stored.by_id.end()) continue;
+    ConsulRecord& record = found->second;
+    const bool has_links =
+        role["Policies"] || role["ServiceIdentities"] || role["NodeIdentities"] || role["TemplatedPolicies"];
+    if (!has_links) copy.spared.insert(record.public_id);
+    wire::JsonObject without_links;
+    without_links.field("Name", role["Name"].text()).field("Description", role["Description"].text());
+    record.label = "the policies and identities of " + record.label;
+    record.erase = {"PUT", record.write.url, without_links.text()};
+  }
+  return roles.check();
+}
+
+// Returns the number of records that only Witan has, without the token of the import and without the spared records.
 Result<size_t> prune_records(ConsulCopy& copy, const ConsulRecords& wanted, const ConsulRecords& stored) {
   size_t surplus = 0;
   for (const auto& [id, record] : stored.by_id) {
-    if (wanted.by_id.contains(id) || id == copy.target.token || copy.granted.contains(record.public_id)) continue;
+    if (wanted.by_id.contains(id) || id == copy.target.token || copy.spared.contains(record.public_id)) continue;
     ++surplus;
     if (surplus <= kListedSurplus) copy.surplus.push_back(record.label);
     if (copy.command.prunes && !copy.command.dry_run) TRY(erase_record(copy, record));
@@ -119,6 +139,7 @@ Result<> copy_kind(ConsulCopy& copy, const ConsulKind& kind) {
   copy.progress.show(kind.name);
   const ConsulRecords wanted = TRY(kind.read(copy.source));
   ConsulRecords stored = TRY(kind.read(copy.target));
+  if (kind.name == "roles") TRY(spare_roles_of_etcd(copy, stored));
   std::ranges::copy(wanted.omitted, std::back_inserter(copy.not_carried));
   CopyCount count{.kind = kind.name, .found = wanted.by_id.size()};
   count.surplus = TRY(prune_records(copy, wanted, stored));
@@ -142,7 +163,7 @@ Result<> copy_kind(ConsulCopy& copy, const ConsulKind& kind) {
 }  // namespace
 
 Result<> copy_records(ConsulCopy& copy, bool with_acls) {
-  if (with_acls && copy.command.uses_context()) TRY(find_granted_records(copy));
+  if (with_acls) TRY(find_granted_records(copy));
   for (const ConsulKind& kind : consul_kinds()) {
     if (with_acls || !kind.is_acl) TRY(copy_kind(copy, kind));
   }
