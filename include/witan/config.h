@@ -74,6 +74,11 @@ class WITAN_API ConfigBase {
   using Notify = std::function<void(Value, int64_t)>;
 
   ConfigBase(const Session& session, std::string_view name, Parse parse, ConfigOptions options, Notify on_change);
+  // For the bindings of languages whose callbacks run on other threads. A version counts as applied, and the next one
+  // is announced, only after `done`, which must be called once, from any thread.
+  using NotifyLater = std::function<void(Value, int64_t, std::function<void()> done)>;
+  static ConfigBase with_later_notice(const Session& session, std::string_view name, Parse parse, ConfigOptions options,
+                                      NotifyLater on_change);
   Value value() const;
 
  private:

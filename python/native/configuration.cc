@@ -13,41 +13,79 @@ namespace witan::python {
 
 namespace {
 
-using Number = std::shared_ptr<const int64_t>;
-using NumberedConfig = Config<Number>;
 // Expires when the library has dropped the number, so that Python can drop the value.
 using NumberUse = std::weak_ptr<const int64_t>;
 using NumberedParser = std::function<Result<>(const std::string& bytes, const int64_t& number, const NumberUse& use)>;
+
+// Pushes wait for the program until end(). The last copy also ends the wait, because a closed channel drops its
+// letters.
+class Applying {
+ public:
+  explicit Applying(std::function<void()> done) : once_(std::make_shared<Once>()) { once_->done = std::move(done); }
+  void end() const { once_->call(); }
+
+ private:
+  struct Once {
+    ~Once() { call(); }
+    void call() {
+      const bool was_called = is_called.exchange(true);
+      if (!was_called) done();
+    }
+    std::function<void()> done;
+    std::atomic<bool> is_called = false;
+  };
+  std::shared_ptr<Once> once_;
+};
+
+using NumberedNotice = std::function<void(int64_t number, int64_t version, const Applying&)>;
+
+class NumberedConfig : public ConfigBase {
+ public:
+  static NumberedConfig follow(const Session& session, const std::string& name, const NumberedParser& parser,
+                               ConfigOptions options, const NumberedNotice& on_change) {
+    const auto parse = [parser,
+                        last = std::make_shared<std::atomic<int64_t>>(0)](std::string_view bytes) -> Result<Value> {
+      const auto number = std::make_shared<const int64_t>(++*last);
+      const Result<> parsed = parser(std::string(bytes), *number, number);
+      if (!parsed) return parsed.error();
+      return Value(number);
+    };
+    const auto has_reader = std::make_shared<std::atomic<bool>>(false);
+    const auto notify = [on_change, has_reader](const Value& value, int64_t version, std::function<void()> done) {
+      const Applying applying(std::move(done));
+      if (!*has_reader) applying.end();
+      on_change(number_in(value), version, applying);
+    };
+    return {with_later_notice(session, name, parse, std::move(options), notify), has_reader};
+  }
+
+  // 0: there is no version yet.
+  int64_t current() const { return number_in(value()); }
+  // Python reads the changes only once the program has a function for them. Until then, pushes must not wait.
+  void note_reader() const { *has_reader_ = true; }
+
+ private:
+  NumberedConfig(ConfigBase base, std::shared_ptr<std::atomic<bool>> has_reader)
+      : ConfigBase(std::move(base)), has_reader_(std::move(has_reader)) {}
+  static int64_t number_in(const Value& value) { return value ? *static_cast<const int64_t*>(value.get()) : 0; }
+
+  std::shared_ptr<std::atomic<bool>> has_reader_;
+};
 
 // The arguments of a Config, whose constructor waits for the parser.
 class ConfigStart {
  public:
   ConfigStart(Session session, std::string name) : session_(std::move(session)), name_(std::move(name)) {}
 
-  // `on_change` gets the number and the version.
   Result<NumberedConfig> follow(const NumberedParser& parser, ConfigOptions options,
-                                const std::function<void(int64_t, int64_t)>& on_change) const {
-    const auto parse = [parser,
-                        last = std::make_shared<std::atomic<int64_t>>(0)](std::string_view bytes) -> Result<Number> {
-      Number number = std::make_shared<const int64_t>(++*last);
-      const Result<> parsed = parser(std::string(bytes), *number, number);
-      if (!parsed) return parsed.error();
-      return number;
-    };
-    const auto notify = [on_change](const auto& number, int64_t version) { on_change(**number, version); };
-    return NumberedConfig(session_, name_, parse, std::move(options), notify);
+                                const NumberedNotice& on_change) const {
+    return NumberedConfig::follow(session_, name_, parser, std::move(options), on_change);
   }
 
  private:
   Session session_;
   std::string name_;
 };
-
-// 0: there is no version yet.
-int64_t current_number(const NumberedConfig& config) {
-  const auto number = config.current();
-  return number == nullptr ? 0 : **number;
-}
 
 }  // namespace
 
@@ -56,8 +94,10 @@ void bind_configuration(nb::module_& module) {
       .made_from<Session, std::string>()
       .on_thread("follow", &ConfigStart::follow);
   Binding<NumberUse>(module, "NumberUse").now("expired", +[](const NumberUse& self) { return self.expired(); });
+  Binding<Applying>(module, "Applying").now("end", &Applying::end);
   Binding<NumberedConfig>(module, "Config")
-      .now("current", current_number)
+      .now("current", &NumberedConfig::current)
+      .now("note_reader", &NumberedConfig::note_reader)
       .now("version", &NumberedConfig::version)
       .now("in_canary", &NumberedConfig::in_canary)
       .now("report_failure", &NumberedConfig::report_failure)

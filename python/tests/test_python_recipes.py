@@ -202,6 +202,19 @@ def test_a_configuration_is_checked_cached_and_freed(witan_client, witan_server,
     assert session.config("/c", int, cache_file=tmp_path / "cache", timeout=0.1).value == 19
 
 
+def test_canary_whose_function_hangs_fails_the_push(client, session):
+    admin, returns, seen = client.config_admin("/app/c"), threading.Event(), []
+    config = session.config("/app/c", bytes.decode, fallback="")
+    assert not admin.push("before the function").followers[0].busy
+    config.on_change(lambda value, _: returns.wait(60) if value == "hangs" else seen.append(value))
+    with pytest.raises(witan.Error, match="no answer to version 2"):
+        admin.push("hangs", canary_percent=100, canary_time=0, timeout=2)
+    assert admin.status().followers[0].busy
+    returns.set()
+    admin.push("works")
+    assert seen[-1] == "works"
+
+
 def test_picks_follow_health_and_fall_back(client, session):
     one = session.register("web", witan.Instance("::1", 80, tags=["v1"], meta={"a": "b"}))
     with session.register("spare", witan.Instance("127.0.0.1", 81)):

@@ -1,5 +1,6 @@
 """The arguments and the parsed values of a Config. See python/native/configuration.cc."""
 
+import inspect
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Generic, NamedTuple, TypeVar
@@ -35,11 +36,13 @@ class Following(Generic[T]):
     def __init__(self, source: ConfigSource[T]) -> None:
         self.source = source
         self.parsed: dict[int, Parsed[T]] = {}  # by the numbers that the library has in place of the values
-        self.changes = _native.Channel.make()  # gets the number and the version of each change
+        self.changes = _native.Channel.make()  # gets the number, the version and the Applying of each change
 
     def start(self, handlers: Handlers, session: Any) -> Any:
         """Returns the channel that gets the native Config."""
         source = self.source
+        if inspect.iscoroutinefunction(source.parser):
+            raise TypeError("a parser runs on a thread, so it cannot be an `async def`")
         parse = handlers.serve(source.parser, self._parse, may_refuse=True)
         options = (source.cache_file, source.fallback, source.program, source.parse_timeout)
         return _native.ConfigStart.make(session, source.name).follow(parse, options, self.changes)

@@ -67,7 +67,8 @@ class Config(Handle[Mode], Generic[T, Mode]):
     def on_change(self, function: Callable[[T, int], Result]) -> Callable[[T, int], Result]:
         """A decorator for one function that gets the present value and version, and then later ones.
 
-        Outdated versions are skipped. An exception counts as report_failure(). Raises ExistsError for a second one.
+        A push waits until the function has returned. Outdated versions are skipped. An exception counts as
+        report_failure(). Raises ExistsError for a second one.
         """
         check_handler(self._mode, function)
         if self._on_change is not None:
@@ -91,7 +92,7 @@ class Config(Handle[Mode], Generic[T, Mode]):
     def _serve_changes(self, function: Callable[[T, int], object]) -> None:
         reference = weakref.ref(self)  # so that the last reference of the program ends the service
 
-        async def notify(number: int, version: int) -> None:
+        async def apply(number: int, version: int) -> None:
             config = reference()
             found = config._following.parsed.get(number) if config and config._object else None
             if config is None or found is None or number != config._inner.current():
@@ -103,7 +104,14 @@ class Config(Handle[Mode], Generic[T, Mode]):
                     config.report_failure(version, repr(error))
                 raise
 
+        async def notify(number: int, version: int, applying: Any) -> None:
+            try:
+                await apply(number, version)
+            finally:
+                applying.end()
+
         serve_channel(self._mode, self._following.changes, Handler(function, notify))
+        self._object.note_reader()
 
     def _after_fork(self) -> None:
         """Does not follow by default, because most children never use the Config, and a push waits for followers."""

@@ -103,7 +103,10 @@ class TaskQueue(Handle[Mode]):
         return current_task()
 
     def completion(self, result: object = None) -> Transaction[Mode]:
-        """Within a function of task(): as Task.completion(). `result` replaces the value that the function returns."""
+        """Within a function of task(): as Task.completion(). `result` replaces the value that the function returns.
+
+        A function that another task's function calls directly has no task of its own, and would end that other task.
+        """
         return self.current_task().completion(_function_calls.encode_result(result) or b"")
 
     @operation

@@ -34,7 +34,15 @@ namespace {
 
 using ConfigValue = std::shared_ptr<const void>;  // the user's T
 using ConfigParser = std::function<Result<ConfigValue>(std::string_view)>;
-using ConfigCallback = std::function<void(ConfigValue, int64_t)>;
+using ConfigCallback = std::function<void(ConfigValue, int64_t, std::function<void()> done)>;
+
+ConfigCallback done_at_return(std::function<void(ConfigValue, int64_t)> on_change) {
+  if (!on_change) return {};
+  return [on_change = std::move(on_change)](ConfigValue value, int64_t version, const std::function<void()>& done) {
+    on_change(std::move(value), version);
+    done();
+  };
+}
 
 // A configuration::Parsed is an adopted ConfigValue, so that the user's destructor never runs on the loop.
 const ConfigValue& config_value_in(const configuration::Parsed& parsed) {
@@ -249,12 +257,14 @@ configuration::Follower::Handlers ConfigState::handlers(ConfigCallback on_change
     });
   };
   if (on_change) {
-    out.announce = [&owner = engine(), callback = engine().adopt(std::move(on_change)), cancelled = cancelled_](
+    out.announce = [&owner = engine(), weak, callback = engine().adopt(std::move(on_change)), cancelled = cancelled_](
                        const configuration::Version& version, Task done) {
-      owner.call_back([&owner, callback, cancelled, version, done = std::move(done)]() mutable {
-        if (*cancelled) return;
-        (*callback)(config_value_in(version.parsed), version.id.number);
-        owner.post([done = std::move(done)](client::Api&) mutable { done(); });
+      const auto applied = [weak, done = std::make_shared<Task>(std::move(done))] {
+        const std::shared_ptr<Engine> living = weak.lock();
+        if (living != nullptr && !living->forked()) living->post([done](client::Api&) { (*done)(); });
+      };
+      owner.call_back([callback, cancelled, version, applied] {
+        if (!*cancelled) (*callback)(config_value_in(version.parsed), version.id.number, applied);
       });
     };
   }
@@ -279,9 +289,10 @@ ConfigBase follow_for_file(const Session& session, std::string_view name, FileFo
     TRY(check(bytes));
     return ConfigValue(std::make_shared<const std::string>(bytes));
   };
-  setup.on_change = [on_change = std::move(follower.on_change)](const ConfigValue& value, int64_t version) {
-    on_change(std::static_pointer_cast<const std::string>(value), version);
-  };
+  setup.on_change =
+      done_at_return([on_change = std::move(follower.on_change)](const ConfigValue& value, int64_t version) {
+        on_change(std::static_pointer_cast<const std::string>(value), version);
+      });
   return ConfigState::handle_of(std::make_shared<ConfigState>(Access::state(session), name, std::move(setup)));
 }
 
@@ -291,7 +302,14 @@ ConfigBase::ConfigBase(const Session& session, std::string_view name, Parse pars
                        Notify on_change)
     : state_(std::make_shared<library::ConfigState>(
           library::Access::state(session), name,
-          library::ConfigState::Setup{std::move(parse), std::move(options), std::move(on_change)})) {}
+          library::ConfigState::Setup{std::move(parse), std::move(options),
+                                      library::done_at_return(std::move(on_change))})) {}
+
+ConfigBase ConfigBase::with_later_notice(const Session& session, std::string_view name, Parse parse,
+                                         ConfigOptions options, NotifyLater on_change) {
+  library::ConfigState::Setup setup{std::move(parse), std::move(options), std::move(on_change)};
+  return ConfigBase(std::make_shared<library::ConfigState>(library::Access::state(session), name, std::move(setup)));
+}
 
 ConfigBase::ConfigBase(std::shared_ptr<library::ConfigState> state) : state_(std::move(state)) {}
 
