@@ -4,6 +4,8 @@
 #include <map>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "client/library/access.h"
 #include "client/library/user_code.h"
 #include "recipes/placement/library/caller_executor.h"
@@ -57,6 +59,10 @@ class ParticipantRun {
     });
   }
 
+  void notify(std::string line) {
+    if (state_.options.on_notice) executor_.post([this, line = std::move(line)] { state_.options.on_notice(line); });
+  }
+
   placement::Participant::Handlers handlers() {
     PartitionGate& gate = *state_.gate;
     placement::ReplicaHandlers replicas{
@@ -69,9 +75,6 @@ class ParticipantRun {
             [this, &gate](const placement::RoleGrant& role, placement::StateId state) {
               gate.open(static_cast<int>(role.partition), state, holdings_.at(role.id));
             }};
-    const auto on_notice = [this](std::string line) {
-      if (state_.options.on_notice) executor_.post([this, line = std::move(line)] { state_.options.on_notice(line); });
-    };
     const auto on_start = [this] {
       if (state_.on_start) executor_.post([this] { state_.on_start(); });
     };
@@ -82,7 +85,7 @@ class ParticipantRun {
     return {.replicas = std::move(replicas),
             .controller = executor_.controller_handlers(session(), state_.options.control),
             .on_model = on_model,
-            .on_notice = on_notice,
+            .on_notice = [this](std::string line) { notify(std::move(line)); },
             .on_end = [this](Result<> result) { executor_.end(std::move(result)); },
             .on_start = on_start,
             .read_version = version_reader()};
@@ -134,8 +137,14 @@ class ParticipantRun {
     });
   }
 
-  Result<> call_handler(const placement::Hop& hop, Transition& transition) const {
-    if (!state_.gate->wait_until_empty(transition.partition(), transition.stop_token())) {
+  Result<> call_handler(const placement::Hop& hop, Transition& transition) {
+    const auto on_delay = [&] {
+      notify(
+          fmt::format("the transition {} -> {} of partition {} waits for a request whose handler has not returned; if "
+                      "that handler hangs, kill this program",
+                      hop.from, hop.to, hop.partition));
+    };
+    if (!state_.gate->wait_until_empty(transition.partition(), transition.stop_token(), on_delay)) {
       return fail(Code::Timeout, "requests of the replica were still running");
     }
     // During exit(), the objects that the handler uses may be destroyed already.

@@ -40,7 +40,8 @@ class ParticipantState {
     return *participant.state_;
   }
   // As Participant::enter().
-  Result<Role> enter(int partition, std::string_view state) const;
+  Result<Role> enter(int partition, std::string_view state,
+                     PartitionGate::Deadline deadline = PartitionGate::Deadline::max()) const;
 
   const std::shared_ptr<SessionState> session;
   const Result<placement::Keys> keys;

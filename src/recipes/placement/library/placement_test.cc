@@ -268,6 +268,32 @@ TEST_F(LibraryPlacementTest, HandOverWaitsForAdmittedRequestsAndRejectsNewOnes) 
   wait_for_stop(old_stop);
 }
 
+TEST_F(LibraryPlacementTest, PrimaryServesWhileItsHandOverWaitsForACallThatHangs) {
+  ASSERT_TRUE(placement.create({.partitions = 1, .replicas = 2}));
+  const std::stop_source noticed;
+  const auto on_notice = [noticed](const std::string& line) {
+    if (line.contains("waits for a request")) noticed.request_stop();
+  };
+  Node& a = join({.id = "a", .hand_over = 100ms, .on_notice = on_notice});
+  settled(1);
+  join({.id = "b"});
+  settled(2);
+  const std::stop_source returns;
+  a.me.handle(a.messenger, "hang", [returns](const PartitionRequest&, Role&) {
+    wait_for_stop(returns.get_token());
+    return std::string();
+  });
+  const auto primary = [&] { return router.call(caller, "k", "who", "", 20s).value_or(Reply()).member; };
+  EXPECT_EQ(primary(), "a");
+  EXPECT_FALSE(router.call(caller, "k", "hang", "", 1s));
+  a.runner.request_stop();
+  status_when([&](const PlacementStatus&) { return noticed.stop_requested(); });
+  EXPECT_EQ(primary(), "a");
+  returns.request_stop();
+  a.runner.join();
+  EXPECT_EQ(primary(), "b");
+}
+
 TEST_F(LibraryPlacementTest, RouterKeepsItsTableWhileNoServerAnswers) {
   std::mutex mutex;
   std::vector<Result<std::vector<int>>> changes;

@@ -49,7 +49,7 @@ Result<std::string> run_partition_task(PartitionGate& gate, int partitions, Task
   }
   Result<PartitionGate::Admission> admitted = gate.admit(*partition, "", kTaskPatience);
   if (!admitted) return task.release(), admitted.error();
-  gate.leave(*partition);
+  gate.leave(*partition, admitted->request);
   Role role = ParticipantState::role(admitted->holding, *partition, admitted->state);
   const std::stop_callback give_back(role.stop_token(), [&task] { task.release(); });
   Result<std::string> result = handler(task, role);
@@ -67,7 +67,7 @@ Result<std::string> answer_partition_call(const ParticipantState& state, const R
   if (!state.keys || call.placement != state.keys->name()) {
     return fail(Code::Invalid, fmt::format("the method {} belongs to another placement", request.method));
   }
-  Role role = TRY(state.enter(static_cast<int>(call.partition), call.state));
+  Role role = TRY(state.enter(static_cast<int>(call.partition), call.state, request.deadline));
   const PartitionRequest own{
       .keys = {call.keys.begin(), call.keys.end()},
       .call = {request.method, std::string(call.body), request.from, request.deadline, request.stop_token}};
@@ -78,11 +78,11 @@ Result<std::string> answer_partition_call(const ParticipantState& state, const R
 
 }  // namespace
 
-Result<Role> ParticipantState::enter(int partition, std::string_view state) const {
+Result<Role> ParticipantState::enter(int partition, std::string_view state, PartitionGate::Deadline deadline) const {
   if (auto refused = session->engine().refusal()) return fail(placement::kNotOwner, refused->message);
-  PartitionGate::Admission admitted = TRY(gate->admit(partition, state));
-  std::shared_ptr<void> pass(nullptr, [held = gate, owner = session, partition](void*) {
-    if (!owner->engine().forked()) held->leave(partition);
+  PartitionGate::Admission admitted = TRY(gate->admit(partition, state, /*patience=*/{}, deadline));
+  std::shared_ptr<void> pass(nullptr, [held = gate, owner = session, partition, request = admitted.request](void*) {
+    if (!owner->engine().forked()) held->leave(partition, request);
   });
   return role(std::move(admitted.holding), partition, std::move(admitted.state), std::move(pass));
 }
