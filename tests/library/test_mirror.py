@@ -372,6 +372,20 @@ def test_steps_of_the_manual_fail_over_and_back_twice(make_recommended):
         assert keys(a) == keys(b) == f"/config/x\tafter the failover\n/config/y\t{turn}\n"
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("far", ["a", "b"])
+def test_backlog_crosses_a_narrow_link(make_recommended, far):
+    a, b = make_recommended(name="a"), make_recommended(name="b")
+    a.operator.witan("put", "/config/first", "1")
+    command = f"witan mirror /config/ --to-context {b.operator.context}"
+    a.operator.run(command + " --once")
+    a.operator.run("for n in $(seq 30); do head -c 50k /dev/urandom | witan put /config/$n -; done")
+    a.network.narrow({"a": a, "b": b}[far].members[0], "1mbit")
+    a.operator.witan("put", "/config/last", "1")
+    a.operator.start(command)
+    eventually(lambda: b.operator.witan("get", "/config/last", code=None), 90, pause_s=1)
+
+
 def test_copy_is_promoted_at_a_full_quota(make_cluster, tmp_path):
     with Pair(tmp_path, make_cluster(1, "witan")[0], make_cluster(1, "witan", quota_bytes=4 << 20)[0]) as pair:
         mirror = pair.mirror().says("following")

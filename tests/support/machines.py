@@ -146,6 +146,11 @@ class Network:
     def heal(self, machine):
         self.operator.site.run(f"ip link set {machine.link} master eth0")
 
+    def narrow(self, machine, rate):
+        """Limits the bandwidth from and to the machine."""
+        for site, link in ((self.operator.site, machine.link), (machine.site, "eth0")):
+            site.run(f"tc qdisc replace dev {link} root tbf rate {rate} burst 16k latency 400ms")
+
     def publish(self, machines, name=SEED):
         """Makes `name` the name of these machines."""
         reads = self.operator.log().count("/names")

@@ -310,6 +310,7 @@ void Api::attempt(Call call) {
   if (login_ == nullptr || login_->ready()) return send(std::move(call));
   // The login is a part of the attempt, so that on_error() leaves a member that does not answer the login.
   call.sent = loop_.now();
+  call.received_bytes = channel_.received_bytes();
   const Duration rest = call.deadline - call.sent;
   login_->wait(rest, guard_.wrap([this, call = std::move(call)](Result<> result) mutable {
     if (result) return attempt(std::move(call));
@@ -322,6 +323,7 @@ void Api::send(Call call) {
   call.token = login_ != nullptr ? login_->token() : fixed_tokens_;
   call.anonymous = login_ != nullptr && !login_->has_token();
   call.sent = loop_.now();
+  call.received_bytes = channel_.received_bytes();
   const Duration rest = call.deadline - call.sent;
   const Duration span = call.kind == Kind::Repeatable ? std::min(rest, std::max(rest / 2, kShortestAttempt)) : rest;
   const bool is_trusted = served_ != Instant() && call.sent < served_ + kTrustAfterService;
@@ -396,7 +398,10 @@ void Api::on_error(Call call, Error error) {
   troubles_.on_outage(error);
   // The connection exists, but the member has no leader or does not answer in time. If the member has executed other
   // requests meanwhile, the connection stays, because retries of all its calls would add load to a slow member.
-  if (channel_.connected() && served_ <= call.sent) change_member();
+  // It also stays for a read whose answer waits behind other data.
+  const bool is_behind_data =
+      call.kind == Kind::Repeatable && !unavailable && channel_.is_receiving_since(call.received_bytes);
+  if (channel_.connected() && served_ <= call.sent && !is_behind_data) change_member();
   const bool repeatable = call.kind == Kind::Repeatable ||
                           (call.kind == Kind::Write && (unavailable || planted(Bug::UnknownWriteRepeated)));
   repeat(std::move(call), std::move(error), repeatable);

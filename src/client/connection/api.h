@@ -148,6 +148,7 @@ class Api {
     Kind kind = Kind::Write;
     Instant deadline;
     Instant sent;                  // time of the last attempt
+    uint64_t received_bytes = 0;   // of the channel at that time
     uint64_t token = 0;            // the number of the token that the last attempt used
     bool anonymous = false;        // the last attempt had no token, because authentication was disabled
     int refusals = 0;              // attempts that needed a new token

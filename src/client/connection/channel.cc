@@ -83,7 +83,19 @@ void Channel::call(std::string path, std::string request, Duration timeout, Func
                                  .unary = true,
                                  .on_message = {},
                                  .done = std::move(done)});
-  calls_.at(key).timer = loop_.call_at(deadline, [this, key] { on_timeout(key); });
+  start_timer(key, timeout);
+}
+
+void Channel::start_timer(StreamKey key, Duration timeout) {
+  calls_.at(key).timer = loop_.call_at(loop_.now() + timeout, [this, key, timeout, received = received_bytes_] {
+    const bool waits_longer = extends_timeouts_ && calls_.at(key).started() && is_receiving_since(received);
+    waits_longer ? start_timer(key, timeout) : on_timeout(key);
+  });
+}
+
+bool Channel::is_receiving_since(uint64_t received_bytes) const {
+  constexpr uint64_t kTlsRecord = 16 << 10;
+  return received_bytes_ - received_bytes >= kTlsRecord;
 }
 
 void Channel::on_timeout(StreamKey key) {
@@ -214,6 +226,7 @@ void Channel::on_bytes(std::string_view bytes) {
   }
   last_received_ = loop_.now();
   pinged_ = false;
+  received_bytes_ += bytes.size();
   const bool valid = grpc_->on_bytes(bytes);
   if (!valid) on_protocol_error();
   deliver_all();

@@ -68,6 +68,15 @@ class Channel : private env::ConnectionHandler {
   const env::Address& endpoint() const { return endpoint_; }
   bool connected() const { return connection_ != nullptr; }
 
+  // On a narrow link, an answer waits behind the events that the server has sent before. A new connection would only
+  // fetch those events again. is_receiving_since() takes an earlier result of received_bytes(), and tells whether more
+  // than pings and progress has arrived since.
+  uint64_t received_bytes() const { return received_bytes_; }
+  bool is_receiving_since(uint64_t received_bytes) const;
+  // Lets the timeout of a sent call begin again if the channel was receiving meanwhile. Only for a client whose
+  // calls have no deadline of a user or a lease.
+  void extend_timeouts_while_receiving() { extends_timeouts_ = true; }
+
   using Headers = wire::GrpcClientConnection::Headers;
   // Sets headers that are added to all later calls and streams. Earlier calls keep their headers, also if unsent.
   void set_common_headers(Headers headers) { common_headers_ = std::move(headers); }
@@ -120,6 +129,7 @@ class Channel : private env::ConnectionHandler {
 
   StreamKey add(Call call);
   void start(StreamKey key, Call& call);
+  void start_timer(StreamKey key, Duration timeout);
   void on_timeout(StreamKey key);
   void end(StreamKey key, RpcResult result);
   std::vector<StreamKey> keys() const;
@@ -159,6 +169,8 @@ class Channel : private env::ConnectionHandler {
   bool answered_ = false;  // the server has sent bytes on connection_
   Rejections rejections_;
   bool shut_down_ = false;
+  bool extends_timeouts_ = false;
+  uint64_t received_bytes_ = 0;  // over all connections
   Duration keep_alive_{};
   env::TimerId keep_alive_timer_ = 0;  // runs as long as the connection exists
   Instant last_received_;              // when the server last sent bytes

@@ -67,10 +67,10 @@ bool Changes::ends_revision(size_t count) const {
   return revision == 0 || count == queue_.size() || queue_[count].revision != revision;
 }
 
-Portion Changes::next_portion(size_t first) const {
+Portion Changes::next_portion(size_t first, size_t wanted_bytes) const {
   if (first == queue_.size()) return {};
   // As many whole revisions as the usual size allows.
-  const size_t usual = count_fitting(first, usual_);
+  const size_t usual = count_fitting(first, {usual_.changes, std::min(usual_.bytes, wanted_bytes)});
   size_t count = usual;
   while (count > 0 && !ends_revision(first + count)) --count;
   // Otherwise the first revision alone, unless it is known to be too large.

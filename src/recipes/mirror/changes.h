@@ -65,8 +65,8 @@ class Changes {
   void clear();
 
   // Chooses whole revisions with different keys, or else a part of the first revision. Empty only without changes.
-  // The changes before `first` belong to earlier portions.
-  Portion next_portion(size_t first = 0) const;
+  // The changes before `first` belong to earlier portions. `wanted_bytes` never divides a revision.
+  Portion next_portion(size_t first = 0, size_t wanted_bytes = kMaxBytes) const;
   std::vector<client::RequestOp> operations(const Portion& portion) const;
   // The destination has written the portion. Requires that all earlier portions are removed.
   void remove(const Portion& portion);

@@ -218,8 +218,10 @@ void Copier::commit() {
   CHECK(train_.empty());
   busy_ = true;
   const std::string key = checkpoint_key(clusters_.prefixes.destination);
-  send(changes_.next_portion(), client::Compare::mod_revision(key, client::CompareResult::Equal, stored_at_));
-  // A train has at most kMaxBytes, because its transactions share one timeout.
+  train_sent_ = clusters_.loop().now();
+  send(changes_.next_portion(0, progress_.train_bytes),
+       client::Compare::mod_revision(key, client::CompareResult::Equal, stored_at_));
+  // The bytes of a train are limited, because its transactions share one timeout.
   for (size_t bytes = train_.front().portion.bytes; train_.size() < longest_train_;) {
     const Transaction& last = train_.back();
     // In a comparison or within a revision, different states of the copy have equal checkpoints.
@@ -228,7 +230,7 @@ void Copier::commit() {
     const Portion next = changes_.next_portion(last.portion.first + last.portion.changes);
     bytes += next.bytes;
     // Progress is reported only between revisions, so a train must not go on into the middle of the next revision.
-    if (next.changes == 0 || next.divides_revision || bytes > Changes::kMaxBytes) return;
+    if (next.changes == 0 || next.divides_revision || bytes > progress_.train_bytes) return;
     send(next, client::Compare::value(key, client::CompareResult::Equal, encode(last.checkpoint)));
   }
 }
@@ -250,6 +252,7 @@ void Copier::send(const Portion& portion, client::Compare expected) {
 // A later transaction that was out of order or above a limit is repeated at the head of the next train.
 void Copier::finish_train() {
   const std::vector<Transaction> train = std::exchange(train_, {});
+  fit_trains_to_link(train);
   const Transaction& head = train.front();
   if (!head.answer) return on_commit_error(head.portion, head.answer.error());
   if (!head.answer->succeeded) {
@@ -281,6 +284,27 @@ void Copier::finish_train() {
   // A mirror that ends at its milestone must not leave a part of a revision.
   if (!checkpoint_.partial) note_progress(checkpoint_.revision);
   if (!alive.expired()) proceed();
+}
+
+// The renewals of the mirror's lease wait behind a train, and the session drops a connection that delays them. So a
+// train that is too large for a narrow link would fail in every attempt.
+void Copier::fit_trains_to_link(const std::vector<Transaction>& train) {
+  constexpr size_t kSmallest = 16 << 10;
+  constexpr Duration kQuick = milliseconds(500);  // twice this time is still well below the timeout of a renewal
+  size_t bytes = 0;
+  for (const Transaction& one : train) bytes += one.portion.bytes;
+  const bool is_lost = std::ranges::any_of(
+      train, [](const Transaction& one) { return !one.answer && one.answer.error().code == Code::Unknown; });
+  const bool is_quick = clusters_.loop().now() - train_sent_ < kQuick;
+  if (is_lost && !is_quick && bytes > kSmallest) {
+    progress_.train_bytes = std::max(bytes / 4, kSmallest);
+    log_.warn(
+        "the destination has not taken {} KiB in time, so the mirror sends less at once; over a narrow link, run the "
+        "mirror near the destination, or raise --ttl",
+        bytes >> 10);
+  } else if (is_quick && train.front().answer) {
+    progress_.train_bytes = std::min(std::max(progress_.train_bytes, 2 * bytes), Changes::kMaxBytes);
+  }
 }
 
 void Copier::on_commit_error(const Portion& portion, const Error& error) {

@@ -31,6 +31,7 @@ struct Progress {
   uint64_t changes = 0;                  // keys written or deleted
   uint64_t comparisons = 0;
   client::Revision destination_revision = 0;  // at which the copy had `revision`
+  size_t train_bytes = Changes::kMaxBytes;    // which the link to the destination carries in time
 };
 
 class Copier {
@@ -98,6 +99,8 @@ class Copier {
   void send(const Portion& portion, client::Compare expected);
   // All answers have arrived. Takes the transactions before the first failure as written.
   void finish_train();
+  // Adapts Progress::train_bytes to the outcome of a train.
+  void fit_trains_to_link(const std::vector<Transaction>& train);
   // Returns the checkpoint that describes the copy after `portion`.
   Checkpoint checkpoint_after(const Portion& portion) const;
   // Continues with smaller transactions if the error names a limit.
@@ -122,6 +125,7 @@ class Copier {
   Instant reported_at_;  // the last line about the comparison
   Changes changes_;
   std::vector<Transaction> train_;
+  Instant train_sent_;
   size_t unanswered_ = 0;  // of train_
   // At most twice the transactions that the last train wrote, so that a destination that reorders or refuses
   // transactions gets few useless requests.

@@ -107,7 +107,10 @@ struct MirrorProcess {
     TRY(prefixes.check());
     sink =
         os::make_log_sink({.format = command.json ? os::LogFormat::Json : os::LogFormat::Text, .waiting_lines = 256});
-    if (!arguments.has("--promote")) TRY(source.open(loop, network, command.connection));
+    if (!arguments.has("--promote")) {
+      TRY(source.open(loop, network, command.connection));
+      source.channel->extend_timeouts_while_receiving();  // the mirror has no lease in the source
+    }
     return destination.open(loop, network, TRY(destination_of(arguments)));
   }
   Logger log() const { return {sink.get(), "mirror"}; }
