@@ -83,6 +83,11 @@ def test_mistyped_command_gets_a_suggestion(typed, meant):
     assert error.endswith(f"; is {meant} meant?\n") and "placement" not in error
 
 
+@pytest.mark.parametrize("typed, meant, code", [("membres", "members", 127), ("kv gte colour", "kv get", 1)])
+def test_mistyped_command_of_consul_gets_a_suggestion(typed, meant, code):
+    assert witan("consul", *typed.split(), code=code).endswith(f"; is `consul {meant}` meant?\n")
+
+
 def test_man_pages_have_the_help_of_every_command(commands, tmp_path):
     script = harness.REPOSITORY / "packaging/man_pages.py"
     subprocess.run(["/usr/bin/python3", script, harness.require_witan(), "1.0", tmp_path / "man1"], check=True)

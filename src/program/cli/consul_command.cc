@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include <absl/strings/str_join.h>
 #include <fmt/format.h>
 
 #include "foundation/os/input_file.h"
@@ -20,6 +21,7 @@
 #include "program/cli/operators/actions.h"
 #include "program/cli/status.h"
 #include "program/cli/terminal.h"
+#include "program/settings/values.h"
 #include "services/discovery/options.h"
 
 namespace witan::cli {
@@ -227,6 +229,18 @@ Result<int> run_consul_action(const ConsulCommand& command, std::span<const std:
   return 1;
 }
 
+// Returns the command that the first words probably misspell, or an empty text.
+std::string_view meant_consul_command(std::span<const std::string> words) {
+  constexpr size_t kLongestName = 3;  // "acl token create"
+  std::vector<std::string_view> names = consul_command_names();
+  names.insert(names.end(), {"agent", "validate"});
+  for (size_t count = std::min(words.size(), kLongestName); count > 0; --count) {
+    const std::string_view near = config::nearest_name(absl::StrJoin(words.first(count), " "), names);
+    if (config::words_in(near).size() == count) return near;
+  }
+  return {};
+}
+
 int print_consul_usage(std::span<const std::string> words) {
   std::string text = "Usage: consul COMMAND [-help] [flags] [arguments]\n\nWitan has these commands of Consul:\n";
   text += fmt::format("  {:31}Run a server or a client agent.\n", "agent");
@@ -237,6 +251,8 @@ int print_consul_usage(std::span<const std::string> words) {
     is_group = is_group || (!words.empty() && command.name.starts_with(words[0] + ' '));
   }
   const bool asked = !words.empty() && (words.back() == "-h" || words.back().ends_with("-help"));
+  const std::string_view meant = asked ? "" : meant_consul_command(words);
+  if (!meant.empty()) text += fmt::format("\nUnknown command; is `consul {}` meant?\n", meant);
   std::fputs(text.c_str(), asked ? stdout : stderr);
   return asked ? 0 : is_group ? 1 : 127;
 }
