@@ -44,6 +44,7 @@ ACCESS_WORDS = ("access", "acl", "audit", "auth", "login", "rights", "security",
 ACCESS_THREADS = "7"  # the default on eight cores
 
 YEARS = 10
+YEARS_AT_ONCE = 4  # a year mostly waits for TTLs
 RELEASE_BEFORE_YEAR = "2863532"
 
 
@@ -89,7 +90,8 @@ def run_years(seeds: str | None, tally: suites.Tally) -> None:
     seeds = seeds or ",".join(map(str, random.sample(range(1_000_000), YEARS)))
     say(f"years with the seeds {seeds}")
     build_release(RELEASE_BEFORE_YEAR)
-    variables = python_package.install() | {"WITAN_YEAR_SEEDS": seeds, "PYTEST_ADDOPTS": "--capture=no"}
+    flags = f"--capture=no --numprocesses={YEARS_AT_ONCE}"
+    variables = python_package.install() | {"WITAN_YEAR_SEEDS": seeds, "PYTEST_ADDOPTS": flags}
     suites.run_pytest("tests", tally, marked="year", variables=variables)
 
 

@@ -58,7 +58,7 @@ class Year:
         def happen(event):
             rng = random.Random(f"{self.seed} {number} {event.__name__}")
             time.sleep(rng.uniform(0, LONGEST_DELAY_S))
-            self.site.say(f"seed {self.seed}, round {number}: {event.__name__}")
+            self.site.say(f"round {number}: {event.__name__}")
             event(self.site, rng)
 
         self.site.back_up()
@@ -89,5 +89,4 @@ class Year:
 @pytest.mark.year
 @pytest.mark.parametrize("seed", SEEDS)
 def test_application_lives_through_a_year(machine_network, shards, stack, seed):
-    print(f"\nseed {seed}; the logs are in {machine_network.folder}")
-    Year(Site(machine_network, shards, os.environ["PYTHONPATH"]), seed, stack).run()
+    Year(Site(machine_network, shards, os.environ["PYTHONPATH"], seed), seed, stack).run()

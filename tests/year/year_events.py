@@ -115,20 +115,46 @@ def restore(site, rng):
     site.cluster.start(f"--restore-from {file} {HOLD}")
 
 
-def recover(site, rng):
+def lose_majority(site, rng):
+    """Returns the survivor, the killed members, and the flags of the recovery."""
     survivor, *lost = rng.sample(site.members, len(site.members))
     cluster_id, begun = site.cluster.settles()["cluster_id"], time.monotonic()
     # The survivor has all writes that were acknowledged before this one.
     site.operate(f"witan put /survivor yes --context {site.cluster.seed} --endpoints {survivor.address}:2379")
     for member in lost:
-        member.wipe()
+        member.kill()
     site.taken_back.append((begun, time.monotonic()))
+    return survivor, lost, f"--recover {survivor.name}:{cluster_id} {HOLD}"
+
+
+def recover(site, rng):
+    _, lost, flags = lose_majority(site, rng)
     for member in lost:
+        member.wipe()
         member.serve()
     await_cause(site, "Most members have lost their disks", lost[0].log)
     for member in site.members:
         member.stop()
-    site.cluster.start(f"--recover {survivor.name}:{cluster_id} {HOLD}")
+    site.cluster.start(flags)
+
+
+def return_old_majority(site, rng):
+    """The old members return with their disks: first beside the recovered cluster, then before it after a power cut."""
+    def start_old_members():
+        for member in lost:
+            member.serve()
+        for member in lost:
+            await_cause(site, "Old members have returned after a recovery", member.log)
+
+    survivor, lost, flags = lose_majority(site, rng)
+    survivor.restart(flags)
+    start_old_members()
+    for member in site.members:
+        member.kill()
+    start_old_members()
+    for member in lost:
+        member.wipe()
+    site.cluster.start()
 
 
 def end_programs(site, host, ending):
@@ -229,7 +255,7 @@ def hang_calls(site, rng):
 
 
 OF_CLUSTER = (kill_leader, cut_off_leader, outage, lose_member_disk, move_members, rotate, fill_cluster, restore,
-              recover)
+              recover, return_old_majority)
 OF_APPLICATIONS = (deploy, kill_programs, lose_replica_disk, pause_programs, cut_off_programs, move_edge, renew_grants,
                    withdraw_rights, fill_prefix, hang_calls)
 ROUNDS_WITH_ALL = max(1 + len(OF_CLUSTER), len(OF_APPLICATIONS))

@@ -13,6 +13,7 @@ CAUSES = {
     "A quota is full": r"database space exceeded",
     "A right was withdrawn": r"permission denied.*shop.*/shop/",
     "Most members have lost their disks": r"see --recover",
+    "Old members have returned after a recovery": r"has replaced the cluster",
     "A restore has brought back older credentials": r"authentication failed|ACL not found",
     "The source of a mirror was restored": r"--overwrite",
     "A replica has lost its disk while all holders were down": r"runs with another storage",

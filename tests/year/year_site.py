@@ -17,6 +17,7 @@ import re
 import shutil
 import subprocess
 import sys
+import sys
 import threading
 import time
 
@@ -83,8 +84,9 @@ class Program:
 
 
 class Site:
-    def __init__(self, network, shards, python_path):
-        self.network, self.shards, self.begun = network, shards, time.monotonic()
+    def __init__(self, network, shards, python_path, seed):
+        self.network, self.shards, self.seed, self.begun = network, shards, seed, time.monotonic()
+        self.say(f"the logs are in {network.folder}")
         self.python_path = f"{python_path}:{PROGRAMS}:{harness.REPOSITORY / 'examples'}"
         self.wiring = threading.Lock()  # for changes of the network
         self.paperwork = threading.RLock()  # for changes of contexts
@@ -99,7 +101,8 @@ class Site:
         self._install()
 
     def say(self, text):
-        print(f"{time.strftime('%T')} {time.monotonic() - self.begun:4.0f} s  {text}", flush=True)
+        """Several years run at a time, and pytest-xdist passes on only their standard error."""
+        sys.stderr.write(f"{time.strftime('%T')} seed {self.seed} {time.monotonic() - self.begun:4.0f} s  {text}\n")
 
     def _found(self):
         self.cluster = Recommended(self.network, 3, f"--memory-quota {QUOTA_MIB}MiB", start=False)
