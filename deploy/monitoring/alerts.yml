@@ -38,6 +38,11 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "two clusters serve at the seeds of {{ $labels.job }}"}
+      - alert: WitanSeedHasOtherKey
+        expr: max by (job) (witan_seed_has_other_key{job=~"witan.*"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "a server with another cluster key runs at the seeds of {{ $labels.job }}"}
       - alert: WitanAlarm
         expr: max by (job) (witan_alarms{job=~"witan.*"}) > 0
         for: 1m
@@ -150,6 +155,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "the tokens and intentions of {{ $labels.job }} are not up to date"}
+      - alert: WitanPrimariesDiffer
+        expr: max by (job, datacenter) (witan_datacenter_has_other_primary{job=~"witan.*"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.job }} and {{ $labels.datacenter }} have different primary datacenters"}
       - alert: WitanDnsTokenUnusable
         expr: witan_dns_token_unusable{job=~"witan.*"} == 1
         for: 2m

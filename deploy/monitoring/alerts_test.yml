@@ -65,6 +65,16 @@ tests:
             exp_annotations: {summary: "two clusters serve at the seeds of witan"}
   - interval: 1m
     input_series:
+      - series: 'witan_seed_has_other_key{job="witan", instance="n1", address="10.0.0.9:2380"}'
+        values: '1x3'
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: WitanSeedHasOtherKey
+        exp_alerts:
+          - exp_labels: {severity: critical, job: witan}
+            exp_annotations: {summary: "a server with another cluster key runs at the seeds of witan"}
+  - interval: 1m
+    input_series:
       - series: 'witan_alarms{job="witan", instance="n1"}'
         values: 1x30
     alert_rule_test:
@@ -297,6 +307,16 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: witan, instance: n1}
             exp_annotations: {summary: "the tokens and intentions of witan are not up to date"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_datacenter_has_other_primary{job="witan", instance="n1", datacenter="dc2"}'
+        values: '1x7'
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: WitanPrimariesDiffer
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, datacenter: dc2}
+            exp_annotations: {summary: "witan and dc2 have different primary datacenters"}
   - interval: 1m
     input_series:
       - series: 'witan_dns_token_unusable{job="witan", instance="n1"}'

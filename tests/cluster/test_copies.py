@@ -202,6 +202,31 @@ def test_old_member_yields_to_a_later_joiner_of_a_restored_cluster(make_recommen
     serves_nothing(old, IS_REPLACED)
 
 
+@pytest.mark.long
+def test_forgotten_restore_and_an_old_member_from_before_a_rotation_are_reported(make_recommended):
+    cluster = make_recommended()
+    operator, old = cluster.operator, cluster.members.pop()
+    operator.witan("backup", "backup.db")
+    old.kill()
+    (new,) = cluster.add_members("r1")
+    new.serve(f"--restore-from {operator.folder}/backup.db --restore-founders r1 --hold-writes 1s")
+    status = cluster.settles()
+    assert status["may_found"] == ["r1"] and "r1 would restore the old backup" in status["warnings"][0]
+    for step in ("add", "switch", "drop"):
+        operator.witan("cluster", "rotate", "cluster.secret", step)
+    new.restart()
+    assert "warnings" not in cluster.settles()
+
+    cluster.network.publish([old, new])
+    old.start("witan serve --cluster cluster.secret")
+    eventually(lambda: old.address in operator.witan("status", *at(new), code=None), pause_s=1)
+    assert "another cluster key" in operator.witan("status", *at(new), code=4)
+    assert f'witan_seed_has_other_key{{address="{new.address}:2380"}} 1' in old.run("curl -s localhost:2381/metrics")
+    old.stop()
+    old.serve()
+    serves_nothing(old, IS_REPLACED)
+
+
 def test_drill_with_the_file_of_production_joins_only_after_member_add(make_recommended):
     cluster = make_recommended()
     (drill,) = strangers(cluster, "drill")
@@ -211,6 +236,8 @@ def test_drill_with_the_file_of_production_joins_only_after_member_add(make_reco
     cluster.operator.run(re.search(r"`(witan member add .*?)`", drill.log())[1])
     drill.logs(READY)
     assert "--restore-from has no effect" in drill.log()
+    drill.restart("--restore-from newer.db")
+    assert re.search("--restore-from has no effect, because .* has data", drill.log())
 
 
 @pytest.mark.long

@@ -151,7 +151,8 @@ def test_dashboard_and_alerts_find_their_data_in_prometheus(make_consul, tmp_pat
     # An alert on a metric that no member has would never fire.
     queries |= {name for rule in RULES for name in re.findall(r"\b(?:witan|etcd|process)_\w+", rule["expr"])}
     queries.remove("witan_mirror_lag_seconds")  # of another process; test_mirror.py reads it
-    queries.remove("witan_other_cluster_serves")  # absent in a healthy cluster
+    queries.remove("witan_other_cluster_serves")  # both are absent in a healthy cluster
+    queries.remove("witan_seed_has_other_key")
     port = harness.Port()
     argv = [
         "prometheus",

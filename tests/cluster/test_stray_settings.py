@@ -1,6 +1,9 @@
 """Settings that have no effect, that belong to another program, that end with a line break, or that are missing."""
 
+import pytest
+
 from machines import READY
+from waiting import eventually
 
 
 def test_label_in_witan_cluster_stops_only_a_member_that_may_need_a_cluster_file(recommended):
@@ -40,3 +43,14 @@ def test_healthy_status_names_the_members_that_may_found(recommended):
     assert "--may-found false" in recommended.operator.witan("status")
     recommended.members[0].restart("--may-found false")
     assert "may_found" not in recommended.settles()
+
+
+@pytest.mark.long
+def test_status_and_can_stop_warn_if_the_name_leads_to_only_one_member(make_recommended):
+    cluster = make_recommended(3)
+    operator, warning = cluster.operator, "the seeds do not lead to n2, n3"
+    cluster.network.publish(cluster.members[:1])
+    eventually(lambda: warning in operator.witan("status"), pause_s=1)
+    assert warning in operator.execute("witan", "member", "can-stop", "n1").stderr
+    cluster.publish()
+    eventually(lambda: "the seeds" not in operator.witan("status"), pause_s=1)

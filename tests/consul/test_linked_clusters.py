@@ -297,3 +297,26 @@ def test_replication_token_that_is_mistyped_or_taken_back_revokes_no_other_token
         rotate("third")
         one.operator.run("witan grant third --revoke")
         eventually(lambda: not is_valid(shop), 60)
+
+
+@pytest.mark.long
+def test_old_primary_is_reported_after_a_promotion_and_its_grants_end_in_the_new_primary(tmp_path):
+    def restart(cluster, far, flags):
+        cluster.members[0].restart(f"--consul-datacenter {cluster.datacenter} --link-ca-file {far.datacenter}.pem "
+                                   f"--federate {far.datacenter}=https://{far.seed}:2379 {flags}")
+
+    with linked_clusters(tmp_path) as (one, two):
+        token, warning = one.admin.field("token"), "has another primary datacenter"
+        wait_for_copy(two, token)
+        assert warning not in one.operator.witan("status") + two.operator.witan("status")
+        restart(two, one, "--primary-datacenter dc2")
+        eventually(lambda: all(warning in each.operator.witan("status") for each in (one, two)))
+        assert "the earlier token of dns has ended" in two.operator.run("witan grant dns --dns")
+
+        replication = two.grant("back", "--admin").field("token")
+        restart(one, two, f"--primary-datacenter dc2 --replication-token {replication}")
+        wait_for_copy(one, replication)
+        eventually(lambda: all(warning not in each.operator.witan("status") for each in (one, two)))
+        assert "repeat the command in the datacenter dc2" in one.operator.run("witan grant admin --revoke", 1)
+        assert "deleted the token" in two.operator.run("witan grant admin --revoke")
+        eventually(lambda: status(one, token, "GET", "acl/token/self") == 403)

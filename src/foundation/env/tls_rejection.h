@@ -19,4 +19,8 @@ inline std::string tls_rejection(std::string cause, std::string_view advice) {
 
 inline bool is_tls_rejection(std::string_view text) { return text.contains(kTlsAdviceMark); }
 
+// Ends the error of a handshake between servers that have no cluster key in common.
+inline constexpr std::string_view kNoCommonKey =
+    "the cluster files, or the files of --cluster-key-file, must have a key in common";
+
 }  // namespace witan::env

@@ -344,8 +344,7 @@ void TlsStream::advance_handshake() {
   if (error == SSL_ERROR_WANT_READ) return;
   if (role_.unknown_key) {
     return fail_handshake(Code::Refused,
-                          "it shows a cluster key that this member does not have: the files of "
-                          "--cluster-key-file must have a key in common");
+                          "it shows a cluster key that this member does not have: " + std::string(env::kNoCommonKey));
   }
   if (error != SSL_ERROR_NONE) {
     if (uses_certificates()) {
@@ -353,8 +352,7 @@ void TlsStream::advance_handshake() {
     }
     if (!was_refused()) return fail_handshake(Code::Unavailable, openssl_error_text());
     return fail_handshake(Code::Refused,
-                          "it does not know this member's cluster key: the files of --cluster-key-file "
-                          "must have a key in common");
+                          "it does not know this member's cluster key: " + std::string(env::kNoCommonKey));
   }
   // OpenSSL reports a session as reused if the pre-shared key was proven. Otherwise the other end has only a
   // certificate.

@@ -254,7 +254,8 @@ void find_other_clusters(const ClusterQuery& query, ClusterStatus& cluster) {
     Answer answer = decode_reply(env::parse_address(replies[i].remote).value_or(wanted), replies[i]);
     MemberStatus& server = answer.status;
     server.fails_tls = env::is_tls_rejection(server.error);
-    if (server.refuses_caller || server.fails_tls) cluster.refusing_at_name.push_back(server);
+    const bool is_new = std::ranges::count(cluster.refusing_at_name, server.address, &MemberStatus::address) == 0;
+    if (is_new && (server.refuses_caller || server.fails_tls)) cluster.refusing_at_name.push_back(server);
     if (server.answers() && answer.cluster_id != cluster.id)
       cluster.others_at_name[fmt::format("{:x}", answer.cluster_id)].insert(server.address);
     answers.push_back(std::move(answer));

@@ -8,6 +8,7 @@
 
 #include "foundation/base/digest.h"
 #include "program/server/certificate_watcher.h"
+#include "program/server/founding/arrive.h"
 
 namespace witan::server {
 namespace {
@@ -20,12 +21,9 @@ constexpr env::Metric kMayFound{
     "witan_member_may_found", env::MetricKind::Gauge,
     "1 if the member would help to found a new cluster after the loss of its disk. Only with a cluster file."};
 
-bool may_found_again(const config::Config& config) {
-  const config::ClusterFile& file = *config.cluster.file;
-  const bool is_founder =
-      file.founders != 0 && (file.named_founders.empty() || file.named_founders.contains(config.name));
-  return is_founder && config.cluster.may_found && !config.spare && !config.join_existing;
-}
+constexpr env::Metric kMayRestore{
+    "witan_member_may_restore", env::MetricKind::Gauge,
+    "1 if the member would restore the backup of --restore-from again after the loss of its disk."};
 
 // The metrics need no user, so the id is derived only from the public certificate.
 std::string id_of_authority(const os::CertifiedKey& authority) {
@@ -42,7 +40,9 @@ env::MetricPage cluster_file_metrics(const config::Config& config) {
   page.add(kClusterFileInfo, 1,
            fmt::format(R"(newest="{}",oldest="{}",signer="{}")", id_of_authority(file.authorities.back()),
                        id_of_authority(file.authorities.front()), id_of_authority(file.signer())));
-  page.add(kMayFound, may_found_again(config) ? 1 : 0);
+  const bool may_found = founding::founds_when_empty(config);
+  page.add(kMayFound, may_found ? 1 : 0);
+  page.add(kMayRestore, may_found && !config.cluster.restore_from.empty() ? 1 : 0);
   // CertificateWatcher reports the trusted CA that lasts longest. After the step `add`, that CA does not sign yet.
   const Result<os::Validity> valid = os::validity_of_authority(file.signer());
   if (valid && config.tls.clients.files.issue) {

@@ -12,6 +12,7 @@
 #include "foundation/base/json.h"
 #include "foundation/wire/json_object.h"
 #include "services/status/links.h"
+#include "services/status/setting_warnings.h"
 #include "services/status/trust_warnings.h"
 
 namespace witan::health {
@@ -184,6 +185,15 @@ std::vector<std::string> blind_spots_of(const ClusterStatus& cluster) {
   for (const MemberStatus& server : cluster.refusing_at_name) {
     if (!server.fails_tls) out.push_back(refusal_at_name_text(server));
   }
+  std::set<std::string> strangers;
+  for (const MemberStatus& member : cluster.members)
+    strangers.insert(member.seeds_with_other_key.begin(), member.seeds_with_other_key.end());
+  if (!strangers.empty()) {
+    out.push_back(
+        fmt::format("the seeds lead to servers with another cluster key ({}), which may serve as a second cluster: "
+                    "stop them, give them the current cluster file, or correct DNS",
+                    fmt::join(strangers, ", ")));
+  }
   for (const MemberStatus* member : answering_members(cluster)) {
     if (member->metrics_error.empty()) continue;
     out.push_back(fmt::format("the links and the clock of {} are unknown, because its metrics have not arrived: {}",
@@ -249,18 +259,6 @@ std::string_view word_for(Condition condition) {
 
 bool is_on_trial(const ClusterStatus& cluster) {
   return std::ranges::any_of(cluster.members, &MemberStatus::access_trial);
-}
-
-void add_dns_warning(const ClusterStatus& cluster, std::vector<std::string>& out) {
-  std::vector<std::string> names;
-  for (const MemberStatus& member : cluster.members) {
-    if (member.dns_token_unusable) names.push_back(name_of(member));
-  }
-  if (names.empty()) return;
-  out.push_back(
-      fmt::format("DNS finds no services at {}, because --dns-token is unknown or lacks permissions: use the token of "
-                  "`witan grant dns --dns`",
-                  fmt::join(names, ", ")));
 }
 
 void add_access_warnings(const ClusterStatus& cluster, std::vector<std::string>& out) {
@@ -404,7 +402,7 @@ std::vector<std::string> warnings_of(const ClusterStatus& cluster) {
   add_zone_warnings(cluster, out);
   add_prefix_warnings(cluster, out);
   add_access_warnings(cluster, out);
-  add_dns_warning(cluster, out);
+  add_setting_warnings(cluster, out);
   return out;
 }
 
@@ -443,11 +441,7 @@ std::vector<std::string> advice_for(const ClusterStatus& cluster) {
 }
 
 std::vector<std::string> possible_founders(const ClusterStatus& cluster) {
-  std::vector<std::string> names;
-  for (const MemberStatus* member : answering_members(cluster)) {
-    if (member->may_found) names.push_back(name_of(*member));
-  }
-  return names;
+  return names_with(cluster, &MemberStatus::may_found);
 }
 
 std::string obstacle_to_stop(const ClusterStatus& cluster, const MemberStatus& member, uint64_t stored) {

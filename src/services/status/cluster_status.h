@@ -106,6 +106,10 @@ struct MemberStatus {
   bool replication_fails = false;  // only on the leader of a secondary datacenter
   bool may_found = false;          // after the loss of its disk
   OtherClusters others_at_seeds = {};
+  std::set<std::string> seeds_with_other_key = {};
+  std::set<std::string> datacenters_with_other_primary = {};
+  bool missing_at_seeds = false;
+  bool may_restore = false;  // as may_found, with the backup of --restore-from
 
   bool votes() const { return listed && !learner; }
   bool answers() const { return error.empty(); }

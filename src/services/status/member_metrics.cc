@@ -178,10 +178,17 @@ void read_metrics(const MetricsAnswer& answer, MemberStatus& status) {
     status.trust = Trust{file.label("oldest"), file.label("newest"), file.label("signer")};
   }
   status.may_found = metric(answer.text, "witan_member_may_found") == 1;
+  status.may_restore = metric(answer.text, "witan_member_may_restore") == 1;
+  status.missing_at_seeds = metric(answer.text, "witan_member_at_seeds") == 0;
+  for (const Sample& seed : samples_of(answer.text, "witan_seed_has_other_key"))
+    status.seeds_with_other_key.insert(seed.label("address"));
   for (const Sample& other : samples_of(answer.text, "witan_other_cluster_serves")) {
     if (other.value == 1) status.others_at_seeds[other.label("cluster")].insert(other.label("address"));
   }
   status.unreached_datacenters = unreached_datacenters(answer.text);
+  for (const Sample& link : samples_of(answer.text, "witan_datacenter_has_other_primary")) {
+    if (link.value == 1) status.datacenters_with_other_primary.insert(link.label("datacenter"));
+  }
   status.replication_fails = replication_fails(answer.text);
   status.spare = metric(answer.text, "witan_member_is_spare") == 1;
   status.durable = whole_metric(answer.text, "witan_disk_durable_index");

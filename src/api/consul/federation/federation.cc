@@ -26,6 +26,14 @@ constexpr env::Metric kReachableMetric{"witan_datacenter_reachable", env::Metric
                                        "1 if a server of another datacenter answers."};
 constexpr env::Metric kRoundTripMetric{"witan_datacenter_round_trip_seconds", env::MetricKind::Gauge,
                                        "Round trip to the nearest server of another datacenter."};
+constexpr env::Metric kOtherPrimaryMetric{
+    "witan_datacenter_has_other_primary", env::MetricKind::Gauge,
+    "1 if a server of another datacenter names another primary datacenter than this member."};
+
+// Linked datacenters without the setting are independent on purpose.
+bool disagree_on_primary(const Greeting& own, const Greeting& other) {
+  return !other.primary.empty() && other.primary != own.primary && (own.primary_is_set || other.primary_is_set);
+}
 
 }  // namespace
 
@@ -187,6 +195,8 @@ Greeting Federation::own_greeting(bool with_pool) const {
   const View& view = context_.live.view();
   Greeting greeting{own_, view.options().name, server_id(context_, context_.member->member_id()),
                     view.ready() && context_.live.leaderless() == Duration::zero()};
+  greeting.primary = view.options().primary();
+  greeting.primary_is_set = !view.options().primary_datacenter.empty();
   if (!with_pool || !links_.wan_address) return greeting;
   greeting.pool.push_back(*links_.wan_address);
   for (const Server& one : servers_) {
@@ -245,6 +255,7 @@ void Federation::on_greeted(Server& server, Instant sent, const Result<wire::Htt
   contact.name = greeting->name;
   contact.id = greeting->id;
   contact.has_leader = greeting->has_leader;
+  contact.has_other_primary = disagree_on_primary(own_greeting(/*with_pool=*/false), *greeting);
   if (server.in_pool()) learn(*greeting);
   if (contact.has_leader) {
     server.passed_machines = 0;
@@ -345,6 +356,8 @@ void Federation::measure(env::MetricPage& page) const {
     if (one.name == own_) continue;
     const std::string labels = fmt::format(R"(datacenter="{}")", one.name);
     page.add(kReachableMetric, one.round_trip ? 1 : 0, labels);
+    const auto disagrees = [](const Contact& server) { return server.problem.empty() && server.has_other_primary; };
+    page.add(kOtherPrimaryMetric, std::ranges::any_of(one.servers, disagrees) ? 1 : 0, labels);
     if (one.round_trip) page.add(kRoundTripMetric, std::chrono::duration<double>(*one.round_trip).count(), labels);
   }
 }

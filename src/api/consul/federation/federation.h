@@ -30,6 +30,7 @@ class Federation {
     std::string problem;  // empty: the last greeting was answered
     bool has_leader = false;
     Duration round_trip{};  // smoothed
+    bool has_other_primary = false;
   };
   struct Datacenter {
     std::string name;

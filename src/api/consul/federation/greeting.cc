@@ -18,6 +18,7 @@ Result<> check_datacenter_name(std::string_view name) {
 std::string encode(const Greeting& greeting) {
   wire::JsonWriter out;
   out.open('{').field("datacenter", greeting.datacenter).field("name", greeting.name).field("id", greeting.id);
+  out.optional("primary", greeting.primary).optional("primary_is_set", greeting.primary_is_set);
   out.field("has_leader", greeting.has_leader).key("pool").open('[');
   for (const env::Address& address : greeting.pool) out.value(address.text());
   return out.close(']').close('}').take();
@@ -28,6 +29,8 @@ Result<Greeting> decode_greeting(std::string_view json) {
   const wire::Json in = document.root();
   Greeting greeting{in["datacenter"].text(), in["name"].text().substr(0, 256), in["id"].text().substr(0, 64),
                     in["has_leader"].flag()};
+  greeting.primary = in["primary"].text().substr(0, 256);
+  greeting.primary_is_set = in["primary_is_set"].flag();
   for (const std::string& text : in["pool"].texts()) {
     const env::Address address = TRY(env::parse_address(text));
     // A host with a slash would be a Unix socket of this machine.

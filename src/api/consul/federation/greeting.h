@@ -18,6 +18,8 @@ struct Greeting {
   std::string id;
   bool has_leader = false;
   std::vector<env::Address> pool;  // WAN ports: that of the sender, and then those that answer it; may be empty
+  std::string primary{};           // the sender's primary datacenter, which may be its own; empty up to 0.4.0
+  bool primary_is_set = false;     // by a setting
 };
 
 // Accepts 1 to 63 lower-case letters, digits, '-' and '_'. Error: Invalid.

@@ -5,6 +5,8 @@
 #include <string>
 #include <utility>
 
+#include "foundation/env/tls_rejection.h"
+
 namespace witan::node {
 
 Inquiry::Inquiry(const FinderOptions& options, env::Loop& loop, peer::Peers& peers, Question question, Task on_progress)
@@ -34,6 +36,7 @@ void Inquiry::ask(const std::string& text) {
   awaited_.insert(text);
   auto answered = [this, text](const peer::CallResult& reply) {
     awaited_.erase(text);
+    if (!reply && reply.error().message.contains(env::kNoCommonKey)) with_other_key_.insert(text);
     if (auto report = founding::decode_report(reply ? reply->view() : "")) reports_.emplace(text, std::move(*report));
     on_progress_();
   };

@@ -27,6 +27,8 @@ class Inquiry {
   const std::map<std::string, founding::ServerReport>& reports() const { return reports_; }  // by the asked address
   // The addresses of the seeds; empty until DNS has answered.
   const std::set<std::string>& seeds() const { return seeds_; }
+  // The addresses of the servers that have no cluster key in common with this member.
+  const std::set<std::string>& with_other_key() const { return with_other_key_; }
   bool awaits_any_of(const std::set<std::string>& addresses) const;
   bool is_over() const { return is_resolved_ && awaited_.empty(); }
 
@@ -43,6 +45,7 @@ class Inquiry {
   bool is_resolved_ = false;
   std::set<std::string> seeds_;
   std::set<std::string> awaited_;
+  std::set<std::string> with_other_key_;
   std::map<std::string, founding::ServerReport> reports_;
   Guard guard_;
 };

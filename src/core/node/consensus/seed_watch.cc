@@ -54,12 +54,30 @@ void SeedWatch::on_progress() {
         cluster, address, options_.own.cluster_id);
   }
   others_ = std::move(others);
+  with_other_key_ = inquiry_->with_other_key();
+  is_at_seeds_ = inquiry_->seeds().empty() ? std::nullopt : std::optional(seeds_lead_here());
   timer_.start(kElectionsBetweenRounds * options_.election, [this] { ask(); });
+}
+
+// A seed may be another address of this member than the advertised one. The member has then answered itself.
+bool SeedWatch::seeds_lead_here() const {
+  const founding::ServerReport& own = options_.own;
+  return inquiry_->seeds().contains(own.self.address) ||
+         std::ranges::any_of(inquiry_->reports(), [&own](const auto& answer) {
+           return answer.second.cluster_id == own.cluster_id && answer.second.id == own.id;
+         });
 }
 
 void SeedWatch::measure(env::MetricPage& page) const {
   constexpr env::Metric kOther{"witan_other_cluster_serves", env::MetricKind::Gauge,
                                "1 for each other cluster that serves at the seeds of this member."};
+  constexpr env::Metric kOtherKey{"witan_seed_has_other_key", env::MetricKind::Gauge,
+                                  "1 for each address of the seeds whose server has no cluster key of this member."};
+  constexpr env::Metric kAtSeeds{"witan_member_at_seeds", env::MetricKind::Gauge,
+                                 "1 if the seeds of the cluster file lead to this member."};
+  if (is_at_seeds_) page.add(kAtSeeds, *is_at_seeds_ ? 1 : 0);
+  for (const std::string& address : with_other_key_)
+    page.add(kOtherKey, 1, fmt::format(R"(address="{}")", env::label_value(address)));
   for (const auto& [cluster, address] : others_)
     page.add(kOther, 1, fmt::format(R"(address="{}",cluster="{:x}")", env::label_value(address), cluster));
 }

@@ -1,10 +1,14 @@
 // SeedWatch: notices that another cluster serves at the seeds of this one (core M20). Clients of that name then reach
 // either cluster. Only the operator can know which one is right, so the watch reports, and stops nothing.
+//
+// A server with another key may be such a cluster, from before or after a rotation, but cannot be asked. So the watch
+// reports that server too. It also reports whether the seeds lead to this member, because contexts name only the seeds.
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "core/node/consensus/inquiry.h"
@@ -26,6 +30,7 @@ class SeedWatch {
  private:
   void ask();
   void on_progress();
+  bool seeds_lead_here() const;
 
   const FinderOptions& options_;
   RaftDriver& driver_;
@@ -36,6 +41,8 @@ class SeedWatch {
   env::Timer timer_;
   std::optional<Inquiry> inquiry_;
   std::map<uint64_t, std::string> others_;  // the serving clusters of the last round, each with one of its addresses
+  std::set<std::string> with_other_key_;
+  std::optional<bool> is_at_seeds_;  // none: DNS has given no address
 };
 
 }  // namespace witan::node

@@ -49,7 +49,15 @@ Result<> Arrival::begin() {
   if (plan_.read_backup) TRY(end_change(disk, options_.data_dir, Change::Restore));  // this start repeats the restore
   TRY(check_unfinished_change(disk, options_.data_dir));
   former_ = TRY(read_identity(disk, options_.data_dir));
-  if (former_ && !former_->removed && former_->cluster_id != plan_.abandoned_cluster) return {};
+  if (former_ && !former_->removed && former_->cluster_id != plan_.abandoned_cluster) {
+    if (plan_.read_backup) {
+      log_.warn(
+          "--restore-from has no effect, because {} has data. Remove the flag, or to restore, stop all members and "
+          "move their data directories away",
+          options_.data_dir);
+    }
+    return {};
+  }
 
   BootstrapState known = TRY(recall());
   Search::Parts parts{
@@ -60,7 +68,9 @@ Result<> Arrival::begin() {
   // election timeout (core M1f), and so get time to show that the cluster exists.
   parts.earliest_promise = environment_.loop.now() + 3 * options_.election;
   if (plan_.abandoned_cluster != 0) {
-    log_.warn("with --recover, this server founds and restores nothing, and waits for the survivor of that setting");
+    log_.warn(
+        "with --recover, this server founds and restores nothing, and waits for the survivor of that setting, which "
+        "must be a member with data");
   }
   search_.emplace(std::move(parts), std::move(known), [this](const Result<Verdict>& verdict) {
     if (!verdict) return finish(verdict.error());

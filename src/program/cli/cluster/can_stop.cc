@@ -12,7 +12,9 @@
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/status.h"
+#include "program/cli/terminal.h"
 #include "services/status/links.h"
+#include "services/status/setting_warnings.h"
 
 namespace witan::cli {
 namespace {
@@ -69,6 +71,9 @@ Result<bool> log_probe(const ClusterQuery& query, const ClusterStatus& cluster, 
 Result<std::string> judge_after_probe(const ClusterQuery& query, const std::string& name, const ClusterStatus& before) {
   ClusterStatus cluster = query.once();
   const uint64_t stored = std::max(committed_in(cluster), committed_in(before) + 1);
+  // Only a warning, because the clients may use other addresses than the seeds.
+  if (const std::string warning = health::seeds_warning(cluster); !warning.empty())
+    print_error("witan: warning: " + printable(warning));
   for (const Instant end = query.sender.now() + kCanStopPatience;; cluster = query.once()) {
     health::require_new_pongs(before, cluster);
     const MemberStatus member = TRY(member_in_status(cluster, name));

@@ -137,6 +137,8 @@ class Grant {
     GrantedToken token;
     if (makes_context()) {
       if (consul_) token = TRY(consul_->replace_token());
+      if (consul_ && consul_->had_token() && !user_exists_)
+        print_error(fmt::format("witan: warning: the earlier token of {} has ended: hand out the new context", name_));
       user.password = fmt::format("{:016x}{:016x}", os::random_seed(), os::random_seed());
       user.token = token.accessor;
     }
@@ -171,14 +173,24 @@ class Grant {
     if (arguments_.texts.size() > 2)
       return fail(Code::Invalid, "--revoke ends the whole grant, and takes no rights: see `witan auth role revoke`");
     TRY(consul_->delete_tokens());
-    if (!user_exists_) return fail(Code::NotFound, "there is no user " + name_);
+    // A promoted datacenter has the tokens of the former primary's grants, but not their users.
+    if (!user_exists_ && !consul_->had_token()) return fail(Code::NotFound, "there is no user " + name_);
     bool is_shared = false;
     for (const std::string& user : users) {
       const AuthCalls::Names roles = TRY(calls_.roles_of(user));
       is_shared |= user != name_ && std::ranges::count(roles, role_) > 0;
     }
     if (!is_shared) TRY(delete_rights());
+    if (!user_exists_)
+      return report(
+          fmt::format("deleted the token{}; there was no user", is_shared ? "" : ", the role and the policy"));
     TRY(calls_.delete_user(name_));
+    if (!consul_->heir().empty()) {
+      return fail(
+          Code::Invalid,
+          fmt::format("the user is deleted, but its token is still valid: repeat the command in the datacenter {}",
+                      consul_->heir()));
+    }
     return report(
         is_shared ? "deleted the user and the token; the role and the policy stay, because another user has the role"
                   : "deleted the user, the token, the role and the policy");

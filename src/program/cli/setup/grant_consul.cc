@@ -73,8 +73,18 @@ Result<> ConsulGrant::choose_scope(const std::vector<std::string>& roles) {
   const bool has_local_token = std::ranges::any_of(tokens, &StoredToken::is_local);
   // A grant stays local after its datacenter has become the primary one.
   is_local_ = primary != datacenter || has_local_token || std::ranges::count(roles, local_role) > 0;
+  had_token_ = std::ranges::count(tokens, is_local_, &StoredToken::is_local) > 0;
   if (!is_local_) return {};
+  const bool has_global_token = !std::ranges::all_of(tokens, &StoredToken::is_local);
   const bool was_global = std::ranges::count(roles, name_) > 0 && std::ranges::count(roles, local_role) == 0;
+  if (was_global && has_global_token) {
+    heir_ = primary;
+    warnings_.push_back(
+        fmt::format("{} was granted before {} became a secondary datacenter, and its global token stays valid and "
+                    "unchanged, because {} manages that token",
+                    name_, datacenter, primary));
+    return {};
+  }
   if (was_global) {
     warnings_.push_back(
         fmt::format("{} was granted before {} became a secondary datacenter, and replication has deleted its first "
@@ -83,7 +93,7 @@ Result<> ConsulGrant::choose_scope(const std::vector<std::string>& roles) {
   } else {
     role_ = local_role;
   }
-  if (!std::ranges::all_of(tokens, &StoredToken::is_local)) {
+  if (has_global_token) {
     warnings_.push_back(
         fmt::format("a global token of another grant {} is also valid here, and stays unchanged; the primary "
                     "datacenter {} manages that token",

@@ -32,6 +32,11 @@ class ConsulGrant {
   const std::string& role() const { return role_; }
   // Sentences for the operator about other datacenters and lost tokens; usually none.
   const std::vector<std::string>& warnings() const { return warnings_; }
+  // Whether the grant had a token at connect().
+  bool had_token() const { return had_token_; }
+  // The primary datacenter, if it has taken over the token that this datacenter granted as the primary. Otherwise
+  // empty.
+  const std::string& heir() const { return heir_; }
 
   // Appends the rules that the grant lacks. Each rule is one line of Consul's language. Requires that role() exists.
   Result<> add_rules(const std::set<std::string>& rules) const;
@@ -52,7 +57,7 @@ class ConsulGrant {
 
   ConsulGrant(ConsulClient consul, std::string name) : consul_(std::move(consul)), name_(std::move(name)) {}
 
-  // Sets is_local_, role_ and warnings_.
+  // Sets all fields after name_.
   Result<> choose_scope(const std::vector<std::string>& roles);
   // The local and the global tokens of all grants with this name.
   Result<std::vector<StoredToken>> tokens_of_name() const;
@@ -66,6 +71,8 @@ class ConsulGrant {
   std::string name_;
   std::string role_ = name_;
   bool is_local_ = false;
+  bool had_token_ = false;
+  std::string heir_;
   std::vector<std::string> warnings_;
 };
 

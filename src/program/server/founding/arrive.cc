@@ -68,6 +68,11 @@ node::founding::ArrivalPlan plan_of_arrival(const config::Config& config) {
 
 }  // namespace
 
+bool founds_when_empty(const config::Config& config) {
+  const node::founding::ArrivalPlan plan = plan_of_arrival(config);
+  return plan.founders != 0 && (plan.named_founders.empty() || plan.named_founders.contains(config.name));
+}
+
 Result<bool> arrive(const config::Config& config, const node::Options& options, const Entrance::Parts& parts,
                     std::function<Result<node::Backup>()> read_backup) {
   const Logger log(parts.environment.log, "founding");

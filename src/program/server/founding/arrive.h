@@ -8,6 +8,9 @@
 
 namespace witan::server::founding {
 
+// Whether the settings let an empty server found or restore a cluster. Requires a cluster file.
+bool founds_when_empty(const config::Config& config);
+
 // Runs node::founding::Arrival on the loop, and meanwhile answers probes: /livez passes, and all others fail with the
 // reason of the wait. `parts.clients` is the network of the probes. Returns false if a signal has ended the wait.
 Result<bool> arrive(const config::Config& config, const node::Options& options, const Entrance::Parts& parts,
