@@ -1,5 +1,8 @@
 """The release archive, and the OCI image with the same files."""
 
+import gzip
+import hashlib
+import json
 import platform
 import re
 import shutil
@@ -95,6 +98,29 @@ def add_system_files(bundle: Bundle, root: Path) -> set[components.Component]:
     return {bundle.packages[name] for name in ("libc6", "ca-certificates", "tzdata")}
 
 
+def shrink_layer(layout: Path) -> None:
+    """Compresses the one layer of an OCI layout again, because umoci has only a quick level of gzip.
+
+    The index names the manifest by its digest, and the manifest names the layer. So both change too.
+    """
+    def path_of(digest: str) -> Path:
+        return layout / "blobs" / digest.replace(":", "/")
+
+    def store(blob: bytes) -> dict[str, str | int]:
+        digest = f"sha256:{hashlib.sha256(blob).hexdigest()}"
+        path_of(digest).write_bytes(blob)
+        return {"digest": digest, "size": len(blob)}
+
+    index = json.loads((layout / "index.json").read_text())
+    (image,) = index["manifests"]
+    manifest = json.loads(path_of(image["digest"]).read_text())
+    (layer,) = manifest["layers"]
+    files = gzip.decompress(path_of(layer["digest"]).read_bytes())
+    layer.update(store(gzip.compress(files, compresslevel=9, mtime=0)))
+    image.update(store(json.dumps(manifest).encode()))
+    (layout / "index.json").write_text(json.dumps(index))
+
+
 def pack_image(root: Path, name: str, settings: list[str], file: Path) -> None:
     """Writes an OCI archive with the folder `root` as its one layer. `settings` are flags of `umoci config`."""
     with tempfile.TemporaryDirectory() as staging:
@@ -104,6 +130,7 @@ def pack_image(root: Path, name: str, settings: list[str], file: Path) -> None:
         output_of("umoci", "new", image)
         output_of("umoci", "raw", "add-layer", image, pack(root, Path(staging, "layer.tar")))
         output_of("umoci", "config", image, *settings)
+        shrink_layer(layout)
         output_of("umoci", "gc", f"--layout={layout}")
         pack(layout, file)
 
