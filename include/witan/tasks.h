@@ -245,7 +245,8 @@ class WITAN_API TaskQueue {
   Result<TaskInfo> wait(std::string id, const Wait& wait) const;
   [[nodiscard]] Watch wait(std::string id, Callback<TaskInfo> done) const;
 
-  // Waits until no task is waiting or running. Errors: Timeout.
+  // Waits until no task is waiting or running. The result also counts the failed and cancelled tasks that were deleted
+  // during the wait. Errors: Timeout.
   Result<TaskCounts> wait_all(const Wait& wait) const;
   // The same without a waiting thread: calls `done` once, unless the result is destroyed before.
   [[nodiscard]] Watch on_idle(Callback<TaskCounts> done) const;

@@ -144,6 +144,17 @@ def test_wait_tells_a_missing_queue_from_an_empty_one(queue):
     assert b"the queue has no tasks" in queue("wait").stderr
 
 
+def test_wait_reports_a_failure_whose_retention_has_ended_meanwhile(queue):
+    queue("submit", "exit 1", "--id", "bad", "--attempts", "1", "--retention", "1s")
+    queue("submit", "true", "--id", "late", "--tag", "late")
+    with queue.host.running(harness.require_witan(), "task", "wait", queue.name, *queue.host.connection) as waiting:
+        assert "2 waiting" in waiting.line(LIMIT_S)
+        queue.work("sh")
+        eventually(lambda: "bad" not in queue.tasks(), LIMIT_S)
+        queue.work("sh", "--tag", "late")
+        assert waiting.wait(LIMIT_S) == 1
+
+
 def test_zoned_schedule_waits_for_a_leader_that_has_the_zone(queue, tmp_path):
     assert b"no time zone Asia/Oz" in queue("schedule", "s", "--cron", "TZ=Asia/Oz @daily", code=1).stderr
     assert b"no time zone" in queue("schedule", "s", "--every", "1s", "--time-zone", "UTC", code=1).stderr

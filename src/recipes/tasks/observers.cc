@@ -41,8 +41,8 @@ void EndObserver::on_read(Result<Stored> task) {
 }
 
 // The keys of the workers follow those of the tasks.
-Tally::Tally(client::Api& api, Keys keys, Function<void(Result<Counts>)> on_change)
-    : keys_(std::move(keys)), on_change_(std::move(on_change)),
+Tally::Tally(client::Api& api, Keys keys, Function<void(Result<Counts>)> on_change, DeletedFailures deleted)
+    : keys_(std::move(keys)), deleted_(deleted), on_change_(std::move(on_change)),
       follower_(api, keys_.task(""), client::prefix_end(keys_.worker("")),
                 {.on_change = [this](const client::Event& change) { count(change); },
                  .on_current =
@@ -52,16 +52,27 @@ Tally::Tally(client::Api& api, Keys keys, Function<void(Result<Counts>)> on_chan
                  .on_stale = [this] { start_again(); },
                  .on_error = [this](const Error& error) { on_change_(error); }}) {}
 
+bool Tally::outlasts_its_key(size_t index) const {
+  const bool is_failure = index == static_cast<size_t>(State::Failed) || index == static_cast<size_t>(State::Cancelled);
+  return is_failure && deleted_ == DeletedFailures::Counted;
+}
+
 void Tally::start_again() {
-  indexes_.clear();
+  std::erase_if(indexes_, [this](const auto& entry) { return !outlasts_its_key(entry.second); });
   counts_ = {};
+  for (const auto& [key, index] : indexes_) ++counts_[index];
   follower_.restart();
 }
 
 void Tally::count(const client::Event& change) {
   std::string key = change.kv.key;
-  if (const auto old = indexes_.extract(key)) --counts_[old.mapped()];
-  if (change.type == client::EventType::Delete) return;
+  const bool is_deleted = change.type == client::EventType::Delete;
+  if (const auto old = indexes_.find(key); old != indexes_.end()) {
+    if (is_deleted && outlasts_its_key(old->second)) return;
+    --counts_[old->second];
+    indexes_.erase(old);
+  }
+  if (is_deleted) return;
   const ParsedKey::Kind kind = keys_.parse(key).kind;
   size_t index = kUnreadable;
   if (kind == ParsedKey::Kind::Worker && decode_worker(change.kv.value)) index = kWorkers;

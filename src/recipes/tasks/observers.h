@@ -4,6 +4,7 @@
 
 #include <array>
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <optional>
@@ -48,13 +49,19 @@ class Tally {
   static constexpr size_t kUnreadable = kWorkers + 1;  // keys that are foreign or unreadable
   using Counts = std::array<size_t, kUnreadable + 1>;
 
-  Tally(client::Api& api, Keys keys, Function<void(Result<Counts>)> on_change);
+  // A wait for all tasks may last longer than the retention of an early failure, and must still report that failure.
+  enum class DeletedFailures : uint8_t { Forgotten, Counted };
+
+  Tally(client::Api& api, Keys keys, Function<void(Result<Counts>)> on_change,
+        DeletedFailures deleted = DeletedFailures::Forgotten);
 
  private:
   void start_again();
   void count(const client::Event& change);
+  bool outlasts_its_key(size_t index) const;
 
   const Keys keys_;
+  const DeletedFailures deleted_;
   Function<void(Result<Counts>)> on_change_;
   std::map<std::string, size_t> indexes_;  // by key
   Counts counts_{};

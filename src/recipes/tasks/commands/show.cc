@@ -77,29 +77,32 @@ int wait_for_one_task(const Client& client, const TaskQueue& queue, const Client
 
 // The latest numbers of a queue.
 struct TaskProgress {
-  bool is_over() const { return counts && (!*counts || (*counts)->waiting + (*counts)->running == 0); }
-
   std::mutex mutex;
   std::condition_variable over;
-  std::optional<Result<TaskCounts>> counts;
+  std::optional<TaskCounts> counts;
+  std::optional<Result<TaskCounts>> result;  // unlike `counts`, includes the failures whose retention has ended
 };
 
 // Returns nothing if `limit` passes first.
 std::optional<Result<TaskCounts>> follow_tasks(const TaskQueue& queue, Duration limit, Duration timeout) {
   const Instant end = library::boot_now() + limit;
   const auto progress = std::make_shared<TaskProgress>();
-  const Watch watch = queue.observe([progress](Result<TaskCounts> counts) {
+  const Watch watch = queue.observe([progress](const Result<TaskCounts>& counts) {
     const std::lock_guard lock(progress->mutex);
-    if (!progress->is_over()) progress->counts = std::move(counts);
-    if (progress->is_over()) progress->over.notify_one();
+    if (counts && counts->waiting + counts->running > 0) progress->counts = *counts;
+  });
+  const Watch idle = queue.on_idle([progress](Result<TaskCounts> result) {
+    const std::lock_guard lock(progress->mutex);
+    progress->result = std::move(result);
+    progress->over.notify_one();
   });
   std::unique_lock lock(progress->mutex);
-  std::optional<Result<TaskCounts>> shown;
+  std::optional<TaskCounts> shown;
   while (true) {
     const Duration left = std::max<Duration>(end - library::boot_now(), milliseconds(10));
-    progress->over.wait_for(lock, std::min(left, kTaskProgressInterval), [&] { return progress->is_over(); });
-    if (progress->is_over()) return progress->counts;
-    if (progress->counts != shown) print_error(task_progress(**progress->counts));
+    progress->over.wait_for(lock, std::min(left, kTaskProgressInterval), [&] { return progress->result.has_value(); });
+    if (progress->result) return progress->result;
+    if (progress->counts != shown) print_error(task_progress(*progress->counts));
     shown = progress->counts;
     // Even the shortest limit waits for the first numbers.
     if (library::boot_now() >= (shown ? end : end + timeout)) return {};

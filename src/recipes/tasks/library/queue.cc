@@ -77,13 +77,14 @@ Watch observe_task_end(const TaskQueueState& state, std::string id, const Cancel
   return Access::watch(std::make_shared<WatchState>(state.engine, cancelled, std::move(create)));
 }
 
-Watch observe_task_counts(const TaskQueueState& state, const Cancelled& cancelled, Done<TaskCounts> on_change) {
+Watch observe_task_counts(const TaskQueueState& state, tasks::Tally::DeletedFailures deleted,
+                          const Cancelled& cancelled, Done<TaskCounts> on_change) {
   auto report = [on_change = std::move(on_change)](const Result<tasks::Tally::Counts>& counts) mutable {
     if (!counts) return on_change(counts.error());
     on_change(task_counts(*counts));
   };
-  auto create = [keys = state.keys, report = std::move(report)](client::Api& api) mutable {
-    return std::make_unique<TaskSubscription<tasks::Tally>>(api, keys, std::move(report));
+  auto create = [keys = state.keys, deleted, report = std::move(report)](client::Api& api) mutable {
+    return std::make_unique<TaskSubscription<tasks::Tally>>(api, keys, std::move(report), deleted);
   };
   return Access::watch(std::make_shared<WatchState>(state.engine, cancelled, std::move(create)));
 }
@@ -202,10 +203,11 @@ Watch TaskQueue::wait(std::string id, Callback<TaskInfo> done) const {
 Result<TaskCounts> TaskQueue::wait_all(const Wait& wait) const {
   if (auto refused = state_->engine->refusal()) return *std::move(refused);
   const auto mailbox = std::make_shared<library::TaskMailbox<TaskCounts>>();
-  const Watch watch =
-      library::observe_task_counts(*state_, library::new_task_flag(), [mailbox](Result<TaskCounts> counts) {
-        if (!counts || counts->waiting + counts->running == 0) mailbox->put(std::move(counts));
-      });
+  const Watch watch = library::observe_task_counts(*state_, tasks::Tally::DeletedFailures::Counted,
+                                                   library::new_task_flag(), [mailbox](Result<TaskCounts> counts) {
+                                                     if (!counts || counts->waiting + counts->running == 0)
+                                                       mailbox->put(std::move(counts));
+                                                   });
   return mailbox->take(wait).value_or(Error{Code::Timeout, "the wait ended before all tasks did"});
 }
 
@@ -217,13 +219,13 @@ Watch TaskQueue::on_idle(Callback<TaskCounts> done) const {
     const bool is_over = !counts || counts->waiting + counts->running == 0;
     if (is_over && deliver) std::exchange(deliver, nullptr)(std::move(counts));
   };
-  return library::observe_task_counts(*state_, cancelled, std::move(on_counts));
+  return library::observe_task_counts(*state_, tasks::Tally::DeletedFailures::Counted, cancelled, std::move(on_counts));
 }
 
 Watch TaskQueue::observe(Callback<TaskCounts> on_change) const {
   if (state_->engine->refuse(on_change)) return {};
   const library::Cancelled cancelled = library::new_task_flag();
-  return library::observe_task_counts(*state_, cancelled,
+  return library::observe_task_counts(*state_, tasks::Tally::DeletedFailures::Forgotten, cancelled,
                                       library::to_task_callback(*state_->engine, cancelled, std::move(on_change)));
 }
 
