@@ -36,7 +36,7 @@ def test_expired_token_costs_no_stream_and_no_lease(make_cluster, kind):
         leader = app.call("Campaign", name=b"/app/election", lease=lease, value=b"1").leader
         observer = app.stream("Observe", name=b"/app/election")
         assert next(observer).kv.value == b"1"
-        watch = callers.enter_context(app.watch())
+        watch = callers.enter_context(callers.new("watcher", b"/app/").watch())
         watch.create(leader.key)
         assert watch.receive().created
         let_tokens_expire()
@@ -45,6 +45,18 @@ def test_expired_token_costs_no_stream_and_no_lease(make_cluster, kind):
         assert app.keep_alive(lease)[0].TTL == 600
         callers.of("app").put(leader.key, b"2", lease=lease)
         assert watch.events(1)[0].kv.value == next(observer).kv.value == b"2"
+
+
+def test_open_watch_keeps_its_token_for_the_next_stream(tmp_path):
+    with access.secured(tmp_path, SHORT_TOKENS[1]) as callers:
+        app = callers.new("app", b"/app/")
+        for _ in range(2):
+            with app.watch() as watch:
+                watch.create(b"/app/a")
+                assert not watch.receive().canceled
+                let_tokens_expire()
+        let_tokens_expire()
+        assert refusal_of_watch(app, b"/app/a").endswith(access.BAD_TOKEN[1])
 
 
 def test_expired_token_gives_no_right_but_renewals(tmp_path):

@@ -72,8 +72,22 @@ std::optional<Error> Callers::judge(Open& call, const wire::Metadata& metadata) 
   if (!subject) return Error::InvalidAuthToken;
   call.subject = std::move(*subject);
   if (!access_.admit(call.subject)) return Error::UserRate;
+  if (method.open == watch_watch && !token_of_call(metadata).empty() && access_.options().jwt == nullptr) {
+    call.next_use = std::make_unique<env::Timer>(access_.loop());
+    keep_using(*call.next_use, std::string(token_of_call(metadata)));
+  }
   if (method.gate == Gate::Judged || passes(method.gate, access_.standing(call.subject))) return std::nullopt;
   return Error::PermissionDenied;
+}
+
+// After the restart of a member, Node's etcd3 resumes its watches with the token that it has, and gives them up after a
+// refusal. Its elections then stay without a leader.
+void Callers::keep_using(env::Timer& timer, std::string token) {
+  constexpr int kUsesInTtl = 4;  // so that the token outlasts a lost connection by most of its TTL
+  timer.start(access_.options().token_ttl / kUsesInTtl, [this, &timer, token = std::move(token)] {
+    const bool is_valid = access_.subject_of_token(token).has_value();
+    if (is_valid) keep_using(timer, token);
+  });
 }
 
 void Callers::try_out(wire::StreamId stream, Open& call, const wire::Metadata& metadata) {

@@ -13,6 +13,7 @@
 #include "api/etcd/service.h"
 #include "core/serving/access/early_login.h"
 #include "foundation/env/network.h"
+#include "foundation/env/timer.h"
 #include "foundation/wire/grpc.h"
 
 namespace witan::api::etcd {
@@ -55,13 +56,16 @@ class Callers {
     std::string subject;
     bool audited = false;
     bool invalid_token = false;
-    std::optional<std::string> target;  // none: no request has arrived
-    std::optional<Error> refusal;       // is sent when the request arrives
+    std::optional<std::string> target;     // none: no request has arrived
+    std::optional<Error> refusal;          // is sent when the request arrives
+    std::unique_ptr<env::Timer> next_use;  // of the token of a watch stream
   };
 
   // Identifies the caller, counts the call and applies the gate. Returns the reason for a refusal.
   std::optional<Error> judge(Open& call, const wire::Metadata& metadata);
-  // The same during a trial, which notes the reason.
+  // Counts the open stream as a use of its login token, again and again.
+  void keep_using(env::Timer& timer, std::string token);
+  // The same as judge() during a trial, which notes the reason.
   void try_out(wire::StreamId stream, Open& call, const wire::Metadata& metadata);
   // Returns the subject of a call; nullopt if its token is invalid.
   std::optional<std::string> identify(const Method& method, const wire::Metadata& metadata);

@@ -48,6 +48,7 @@ class AccessControl {
   AccessControl(env::Loop& loop, node::StateClient& client, const AccessOptions& options);
 
   const AccessOptions& options() const { return options_; }
+  env::Loop& loop() const { return loop_; }
   const auth::Judge& judge() const { return client_.judge(); }
   bool enabled() const { return judge().enabled(); }
   auth::Standing standing(std::string_view subject) const { return judge().standing(subject, loop_.wall()); }
