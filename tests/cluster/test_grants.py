@@ -140,6 +140,31 @@ def test_second_administrator_grants_and_renews_itself(recommended):
     admin.witan("get", "/any", code=1)
 
 
+def test_token_loses_its_access_with_its_user(recommended):
+    def status():
+        return app.consul("PUT", "/v1/kv/hr/a", "1").status
+
+    operator, app = recommended.operator, recommended.grant("hr", "--write", "/consul/hr/")
+    for way_back in ("witan auth user grant hr hr", "witan grant hr"):
+        operator.run("witan auth user revoke hr hr")
+        assert status() == 403
+        operator.run(way_back)
+        assert status() == 200
+    operator.run("witan grant hr --admin")
+    assert "would keep root's rights" in operator.run("witan auth user revoke hr root", 1)
+    operator.run("witan auth user delete hr")
+    assert status() == 403
+    assert "all rights of root" in operator.run("witan grant hr --read /hr/ --file second.context")
+
+
+def test_token_of_a_grant_from_an_earlier_level_ends_with_its_user(make_recommended):
+    cluster = make_recommended(1, "--max-feature-level 11")
+    app = cluster.grant("old", "--write", "/consul/")
+    assert app.consul("PUT", "/v1/kv/a", "1").status == 200
+    cluster.operator.run("witan auth user delete old")
+    assert app.consul("PUT", "/v1/kv/a", "1").status == 403
+
+
 def test_backup_and_compaction_need_no_further_right(recommended):
     saver, compactor = recommended.grant("saver", "--backup"), recommended.grant("compactor", "--compact")
     saver.witan("backup", "copy.db")

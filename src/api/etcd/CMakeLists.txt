@@ -1,6 +1,7 @@
 witan_module(
   NAME api/etcd
   SOURCES access_check.cc auth.cc auth_roles.cc auth_users.cc callers.cc cluster.cc connection.cc counts.cc
+          token_of_grant.cc
           delete_guard.cc
           election.cc encode.cc errors.cc event.cc header.cc health.cc
           http.cc kv.cc large_reads.cc lease.cc lock.cc long_answer.cc lower.cc maintenance.cc member_urls.cc
@@ -8,7 +9,7 @@ witan_module(
           snapshot_padding.cc
           access_trial.cc audit_target.cc reserve.cc watch.cc quotas.cc keep_alive.cc large_requests.cc archive.cc
           history.cc access_explain.cc access_issue.cc
-  HEADERS audit_target.h auth_calls.h call.h callers.h connection.h counts.h delete_guard.h
+  HEADERS audit_target.h auth_calls.h call.h callers.h connection.h counts.h delete_guard.h token_of_grant.h
           encode.h errors.h event.h handlers.h header.h http.h large_reads.h long_answer.h
           lower.h member_urls.h options.h page_calls.h queue_call.h reads_many.h request.h server.h service.h
           snapshot_padding.h

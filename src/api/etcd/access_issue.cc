@@ -12,6 +12,7 @@
 
 #include "api/etcd/auth_calls.h"
 #include "api/etcd/handlers.h"
+#include "api/etcd/token_of_grant.h"
 #include "core/auth/sasl_secret.h"
 #include "core/store/feature_level.h"
 #include "foundation/proto/etcd/access.pb.h"
@@ -58,6 +59,7 @@ void commit_issue(Service& service, CallKey call, const witanpb::IssueRequest& r
   auto plan = [&service, request, hash, response](const auth::Tables& tables, auth::Change& change) -> Result<> {
     auth::User user = TRY(issued_user(service, tables, request, hash));
     response->set_credential_id(user.credential_id);
+    return_role_to_token(tables, user, change);
     change.put.users.push_back(std::move(user));
     return {};
   };

@@ -7,6 +7,7 @@
 
 #include "api/etcd/auth_calls.h"
 #include "api/etcd/handlers.h"
+#include "api/etcd/token_of_grant.h"
 #include "core/store/feature_level.h"
 #include "foundation/proto/etcd/rpc.pb.h"
 
@@ -29,15 +30,20 @@ void with_hash(Service& service, CallKey call, const Request& request, Function<
                                  });
 }
 
-// `edit` changes a copy of the user.
+// `edit` changes a copy of the user, which is a part of the change.
 template <class Edit>
 void change_user(Service& service, CallKey call, std::string name, Edit edit) {
   change_tables(service, call,
                 [name = std::move(name), edit = std::move(edit)](const auth::Tables& tables, auth::Change& change) {
                   const auth::User* const user = tables.user(name);
                   if (user == nullptr) return refuse_with(Error::UserNotFound);
-                  return edit(tables, change.put.users.emplace_back(*user));
+                  return edit(tables, change.put.users.emplace_back(*user), change);
                 });
+}
+
+// `witan grant --admin` also gives a rule to the token, whose rules apply to the user.
+bool is_root_by_token(Service& service, const auth::User& user) {
+  return !user.token.empty() && service.access().standing_if_enabled(auth::token_subject(user.token)).rights->is_root();
 }
 
 }  // namespace
@@ -72,10 +78,11 @@ void auth_user_change_password(Service& service, CallKey call, std::string_view 
   etcdserverpb::AuthUserChangePasswordRequest request;
   if (!service.parse(call, message, request)) return;
   with_hash(service, call, request, [&service, call, name = request.name()](std::string hash) {
-    change_user(service, call, name, [hash = std::move(hash)](const auth::Tables& tables, auth::User& user) {
-      user.set_password(hash, tables.revision + 1);
-      return Result<>();
-    });
+    change_user(service, call, name,
+                [hash = std::move(hash)](const auth::Tables& tables, auth::User& user, auth::Change&) {
+                  user.set_password(hash, tables.revision + 1);
+                  return Result<>();
+                });
   });
 }
 
@@ -86,6 +93,8 @@ void auth_user_delete(Service& service, CallKey call, std::string_view message) 
     if (tables.settings.enabled && name == auth::kRoot) return refuse_with(Error::InvalidAuthManagement);
     if (tables.user(name) == nullptr) return refuse_with(Error::UserNotFound);
     change.removed_users.push_back(name);
+    if (const auth::Token* const token = token_of_grant(tables, *tables.user(name)))
+      change.removed_tokens.push_back(token->accessor);
     return {};
   });
 }
@@ -94,20 +103,33 @@ void auth_user_grant_role(Service& service, CallKey call, std::string_view messa
   etcdserverpb::AuthUserGrantRoleRequest request;
   if (!service.parse(call, message, request)) return;
   change_user(service, call, request.user(),
-              [&service, role = request.role()](const auth::Tables& tables, auth::User& user) {
-                return give_role(service, tables, user, role);
+              [&service, role = request.role()](const auth::Tables& tables, auth::User& user,
+                                                auth::Change& change) -> Result<> {
+                TRY(give_role(service, tables, user, role));
+                return_role_to_token(tables, user, change);
+                return {};
               });
 }
 
 void auth_user_revoke_role(Service& service, CallKey call, std::string_view message) {
   etcdserverpb::AuthUserRevokeRoleRequest request;
   if (!service.parse(call, message, request)) return;
-  change_user(service, call, request.name(), [role = request.role()](const auth::Tables& tables, auth::User& user) {
+  auto revoke = [&service, role = request.role()](const auth::Tables& tables, auth::User& user,
+                                                  auth::Change& change) -> Result<> {
     if (tables.settings.enabled && user.name == auth::kRoot && role == auth::kRoot) {
       return refuse_with(Error::InvalidAuthManagement);
     }
-    return std::erase(user.roles, role) == 0 ? refuse_with(Error::RoleNotGranted) : Result<>();
-  });
+    if (std::ranges::count(user.roles, role) == 0) return refuse_with(Error::RoleNotGranted);
+    if (role == auth::kRoot && is_root_by_token(service, user)) {
+      return fail(Code::Invalid,
+                  "the user would keep root's rights through the token of its grant: end the grant with `witan grant "
+                  "NAME --revoke`, and then grant the other rights again");
+    }
+    if (const auth::Token* const token = token_of_grant(tables, user)) take_role_from_token(*token, role, change);
+    std::erase(user.roles, role);
+    return {};
+  };
+  change_user(service, call, request.name(), std::move(revoke));
 }
 
 void auth_user_get(Service& service, CallKey call, std::string_view message) {

@@ -51,6 +51,7 @@ class Grant {
     if (arguments_.has("--revoke")) return revoke(users);
     TRY(prepare_files());
     TRY(check_feature_level());
+    TRY(warn_of_inherited_root());
     TRY(add_rights(rights));
     IssuedUser user{.name = name_, .roles = rights.roles};
     user.roles.push_back(role_);
@@ -86,6 +87,18 @@ class Grant {
                       "`witan consul acl token delete -id {}`",
                       role_, accessor));
     }
+    return {};
+  }
+
+  // The deletion of a user leaves its role and its policy behind.
+  Result<> warn_of_inherited_root() const {
+    if (user_exists_ || !consul_ || arguments_.has("--admin")) return {};
+    const bool inherits_root = TRY(consul_->has_rule_of_admin());
+    if (inherits_root)
+      print_error(
+          fmt::format("witan: warning: the existing policy {} gives the new user all rights of root: unless you want "
+                      "that, use --revoke, and grant again",
+                      name_));
     return {};
   }
 

@@ -9,6 +9,7 @@
 #include "foundation/http/consul_error.h"
 #include "foundation/wire/granted_token.h"
 #include "foundation/wire/json_object.h"
+#include "program/cli/setup/grant_rights.h"
 
 namespace witan::cli {
 namespace {
@@ -81,7 +82,7 @@ Result<> ConsulGrant::choose_scope(const std::vector<std::string>& roles) {
     heir_ = primary;
     warnings_.push_back(
         fmt::format("{} was granted before {} became a secondary datacenter, and its global token stays valid and "
-                    "unchanged, because {} manages that token",
+                    "unchanged, because {} manages that token; a new token from here lacks the rights on services",
                     name_, datacenter, primary));
     return {};
   }
@@ -100,6 +101,12 @@ Result<> ConsulGrant::choose_scope(const std::vector<std::string>& roles) {
                     name_, primary));
   }
   return {};
+}
+
+Result<bool> ConsulGrant::has_rule_of_admin() const {
+  if (is_local_) return false;
+  const wire::JsonDocument policy(TRY(policy_named(consul_, name_)));
+  return ('\n' + policy.root()["Rules"].text()).contains('\n' + std::string(kRuleOfAdmin));
 }
 
 Result<> ConsulGrant::add_rules(const std::set<std::string>& rules) const {

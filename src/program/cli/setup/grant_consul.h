@@ -38,6 +38,8 @@ class ConsulGrant {
   // empty.
   const std::string& heir() const { return heir_; }
 
+  // Whether a policy of the grant's name has the rule of --admin.
+  Result<bool> has_rule_of_admin() const;
   // Appends the rules that the grant lacks. Each rule is one line of Consul's language. Requires that role() exists.
   Result<> add_rules(const std::set<std::string>& rules) const;
   Result<> delete_rules() const;

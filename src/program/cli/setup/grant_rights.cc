@@ -75,7 +75,7 @@ class RightsBuilder {
   // The rule makes the token an administrator, too.
   void admin() {
     rights.roles.emplace_back(auth::kRoot);
-    rights.rules.insert("acl = \"write\"\n");
+    rights.rules.emplace(kRuleOfAdmin);
   }
 
   void backup() { rights.roles.emplace_back(auth::kBackupRole); }

@@ -3,12 +3,15 @@
 
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "program/cli/access/auth_calls.h"
 #include "program/cli/subcommand.h"
 
 namespace witan::cli {
+
+inline constexpr std::string_view kRuleOfAdmin = "acl = \"write\"\n";
 
 struct GrantedRights {
   std::vector<KeyGrant> keys;      // for all APIs; a range may occur twice
