@@ -349,13 +349,16 @@ def test_steps_of_the_manual_fail_over_and_back_twice(make_recommended):
     for turn in ("first", "second"):
         mesh.start_from_page(host, "mirror.md", "the usual mirror")
         put(a, "x", turn)
+        holder = a.operator.kazoo()
+        holder.create("/config/lock", ephemeral=True)
         eventually(lambda: keys(b) == keys(a))
         assert "close a loop" in step("copy back", 1)
         harness.pause(host.process)
         for key in ("x", "stranded"):
             put(a, key, "never copied")
         a.network.cut(a.members[0])
-        step("fail over")
+        assert "fencing tokens" in step("fail over")
+        assert "/config/lock" not in keys(b)
         put(b, "x", "after the failover")
         a.network.heal(a.members[0])
         host.process.send_signal(signal.SIGCONT)

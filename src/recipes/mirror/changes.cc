@@ -86,13 +86,14 @@ Portion Changes::next_portion(size_t first, size_t wanted_bytes) const {
   return portion;
 }
 
-std::vector<client::RequestOp> Changes::operations(const Portion& portion) const {
+std::vector<client::RequestOp> Changes::operations(const Portion& portion, client::LeaseId lease) const {
   std::vector<client::RequestOp> operations;
   operations.reserve(portion.changes + 1);  // with the checkpoint
   for (size_t i = 0; i < portion.changes; ++i) {
     const Change& change = queue_[portion.first + i];
     if (change.value) {
-      operations.push_back({client::PutRequest{.key = change.key, .value = *change.value}});
+      operations.push_back(
+          {client::PutRequest{.key = change.key, .value = *change.value, .lease = change.is_leased ? lease : 0}});
     } else {
       operations.push_back({client::DeleteRangeRequest{.key = change.key}});
     }

@@ -33,6 +33,7 @@ struct Change {
   std::string key;                   // in the destination
   std::optional<std::string> value;  // none: the key is deleted
   client::Revision revision = 0;     // in the source; 0: found by a comparison
+  bool is_leased = false;            // in the source
 };
 
 // Adjacent changes of the queue, which make one transaction.
@@ -67,7 +68,8 @@ class Changes {
   // Chooses whole revisions with different keys, or else a part of the first revision. Empty only without changes.
   // The changes before `first` belong to earlier portions. `wanted_bytes` never divides a revision.
   Portion next_portion(size_t first = 0, size_t wanted_bytes = kMaxBytes) const;
-  std::vector<client::RequestOp> operations(const Portion& portion) const;
+  // `lease` is Checkpoint::lease.
+  std::vector<client::RequestOp> operations(const Portion& portion, client::LeaseId lease = 0) const;
   // The destination has written the portion. Requires that all earlier portions are removed.
   void remove(const Portion& portion);
   // The destination has refused a portion of several changes. The next portion is smaller.

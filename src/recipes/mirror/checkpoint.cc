@@ -42,7 +42,7 @@ std::string encode(const Checkpoint& checkpoint) {
   out.optional("promoted", checkpoint.promoted).field("cluster", checkpoint.cluster);
   out.field("prefix", wire::url_encode(checkpoint.prefix, "/")).field("revision", checkpoint.revision);
   out.optional("comparing", checkpoint.comparing).optional("partial", checkpoint.partial);
-  return out.close('}').take();
+  return out.optional("lease", static_cast<uint64_t>(checkpoint.lease)).close('}').take();
 }
 
 Result<Checkpoint> decode_checkpoint(std::string_view value) {
@@ -54,6 +54,7 @@ Result<Checkpoint> decode_checkpoint(std::string_view value) {
   const auto comparing = in["comparing"].number<uint64_t>();
   const bool partial = in["partial"].flag();
   const bool promoted = in["promoted"].flag();
+  const auto lease = static_cast<client::LeaseId>(in["lease"].number<uint64_t>());
   const uint32_t version = promoted ? kPromotedVersion : kCheckpointVersion;
   if (in["version"].number<uint32_t>() != version || !document.check() || !prefix ||
       std::max(revision, comparing) >= INT64_MAX) {
@@ -64,7 +65,8 @@ Result<Checkpoint> decode_checkpoint(std::string_view value) {
                     .revision = static_cast<client::Revision>(revision),
                     .comparing = static_cast<client::Revision>(comparing),
                     .partial = partial,
-                    .promoted = promoted};
+                    .promoted = promoted,
+                    .lease = lease};
 }
 
 }  // namespace witan::mirror

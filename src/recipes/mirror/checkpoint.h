@@ -30,6 +30,9 @@ struct Checkpoint {
   client::Revision comparing = 0;  // the revision of the source in that comparison; 0: none, or not known
   bool partial = false;            // the copy also has some changes of the next revision
   bool promoted = false;           // other clients write the keys since this checkpoint (promotion.h)
+  // In the destination: owns the copies of the keys that have a lease in the source, such as locks. It lasts until a
+  // promotion ends it, because no client of the source could release those copies afterwards. 0: none yet.
+  client::LeaseId lease = 0;
 };
 
 inline constexpr std::string_view kMirrorRecords = "/witan/mirrors/";

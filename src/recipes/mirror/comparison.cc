@@ -27,10 +27,11 @@ std::optional<client::KeyValue> take_key(std::deque<client::KeyValue>& keys, con
 
 }  // namespace
 
-Comparison::Comparison(const Clusters& clusters, Revisions revisions)
-    : prefixes_(clusters.prefixes), source_{.name = "source",
-                                            .prefix_size = prefixes_.source.size(),
-                                            .pager = pager_of(clusters.source, prefixes_.source, revisions.source)},
+Comparison::Comparison(const Clusters& clusters, Revisions revisions, std::optional<client::LeaseId> lease)
+    : prefixes_(clusters.prefixes), lease_(lease),
+      source_{.name = "source",
+              .prefix_size = prefixes_.source.size(),
+              .pager = pager_of(clusters.source, prefixes_.source, revisions.source)},
       destination_{.name = "destination",
                    .prefix_size = prefixes_.destination.size(),
                    .pager = pager_of(clusters.destination, prefixes_.destination, revisions.destination)} {
@@ -75,9 +76,15 @@ std::optional<Difference> Comparison::compare_lowest_key() {
   std::optional<std::string> key = prefixes_.copy_of(prefixes_.source + suffix);
   if (!key) return std::nullopt;
   if (!original) return Difference{.kind = Difference::Kind::Extra, .repair = {.key = *std::move(key)}};
-  if (copy && copy->value == original->value && copy->lease == 0) return std::nullopt;
+  const bool is_leased = original->lease != 0;
+  if (copy && copy->value == original->value && has_right_lease(*copy, is_leased)) return std::nullopt;
   return Difference{.kind = copy ? Difference::Kind::Different : Difference::Kind::Missing,
-                    .repair = {.key = *std::move(key), .value = std::move(original->value)}};
+                    .repair = {.key = *std::move(key), .value = std::move(original->value), .is_leased = is_leased}};
+}
+
+bool Comparison::has_right_lease(const client::KeyValue& copy, bool original_is_leased) const {
+  if (!original_is_leased) return copy.lease == 0;
+  return !lease_ || (copy.lease != 0 && copy.lease == *lease_);
 }
 
 }  // namespace witan::mirror

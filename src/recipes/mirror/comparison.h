@@ -17,7 +17,7 @@ namespace witan::mirror {
 struct Difference {
   enum class Kind : uint8_t {
     Missing,    // only the source has the key
-    Different,  // the copy has another value, or a lease
+    Different,  // the copy has another value, or a wrong lease
     Extra,      // only the copy has the key
   };
   Kind kind = Kind::Missing;
@@ -33,7 +33,9 @@ class Comparison {
   };
   using Done = client::Api::Done<std::vector<Difference>>;
 
-  Comparison(const Clusters& clusters, Revisions revisions);
+  // With `lease`, the copy of a leased key differs unless that lease owns the copy. A verification passes none, because
+  // earlier releases have written such copies without a lease.
+  Comparison(const Clusters& clusters, Revisions revisions, std::optional<client::LeaseId> lease = {});
 
   // Reads one page, and passes the differences that are now certain, in the order of their keys. `done` runs later,
   // unless this object has ended, and may destroy it. Errors: those of Pager::read_page(), which name the cluster.
@@ -57,8 +59,10 @@ class Comparison {
   std::vector<Difference> merge();
   // Removes the lowest key from the sides that have it. Returns its difference, if there is one.
   std::optional<Difference> compare_lowest_key();
+  bool has_right_lease(const client::KeyValue& copy, bool original_is_leased) const;
 
   const Prefixes prefixes_;
+  const std::optional<client::LeaseId> lease_;
   Side source_;
   Side destination_;
   int lost_pages_ = 0;  // in a row

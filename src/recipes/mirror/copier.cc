@@ -46,6 +46,10 @@ Copier::Copier(const Clusters& clusters, Start start, Progress& progress, const 
     progress_.revision = checkpoint_.revision;
     watch({.cluster = checkpoint_.cluster, .revision = checkpoint_.revision});
   }
+  // The stored checkpoint counts, because an overwrite starts from a new one.
+  lease_ = decode_checkpoint(start.found.stored.value).value_or(Checkpoint()).lease;
+  if (lease_ == 0) lease_ = progress_.unrecorded_lease;
+  if (lease_ != 0) renew_lease();
   timer_.start(Duration::zero(), [this] { proceed(); });
 }
 
@@ -54,7 +58,7 @@ void Copier::proceed() {
   if (source_is_lost_) return give_up_source();
   if (watch_ != nullptr && changes_.bytes() < kMaxWaitingBytes / 2) watch_->resume();
   // The changes that have arrived come before a comparison, so that the order holds.
-  if (!changes_.empty()) return commit();
+  if (!changes_.empty()) return needs_lease_ ? grant_lease() : commit();
   if (!comparison_reason_.empty()) return start_comparison();
   if (comparison_) return continue_comparison();
   if (received_ > checkpoint_.revision && clusters_.loop().now() - committed_at_ >= kQuietInterval) return commit();
@@ -87,6 +91,49 @@ void Copier::give_up_source() {
   commit();
 }
 
+// ---- The lease of the copy
+
+void Copier::renew_lease() {
+  busy_ = true;
+  auto done = [this](const Result<client::LeaseKeepAliveResponse>& renewed) {
+    if (!renewed) return fail_with(described("destination", renewed.error()));
+    busy_ = false;
+    if (renewed->ttl > 0) return proceed();
+    lease_ = progress_.unrecorded_lease = 0;
+    if (comparison_reason_.empty()) comparison_reason_ = "the lease of the copy has ended";
+    watch_.reset();
+    changes_.clear();
+    proceed();
+  };
+  clusters_.destination.keep_alive({.id = lease_}, kRequestTimeout, guard_.wrap(done));
+}
+
+// A limit on the user's leases must not stop the copy, so the next leased change merely tries again.
+void Copier::grant_lease() {
+  constexpr int64_t kTenYearsS = int64_t{10} * 365 * 24 * 3600;
+  busy_ = true;
+  auto done = [this](const Result<client::LeaseGrantResponse>& granted) {
+    const bool is_outage =
+        !granted && (granted.error().code == Code::Unknown || granted.error().code == Code::Unavailable);
+    if (is_outage) return fail_with(described("destination", granted.error()));
+    if (granted) {
+      lease_ = progress_.unrecorded_lease = granted->id;
+    } else if (!has_warned_of_lease_) {
+      has_warned_of_lease_ = true;
+      log_.warn("the destination grants no further lease ({}), so copied locks would outlast a promotion",
+                granted.error().message);
+    }
+    busy_ = needs_lease_ = false;
+    proceed();
+  };
+  clusters_.destination.grant({.ttl = kTenYearsS, .use_reserve = true}, kRequestTimeout, guard_.wrap(done));
+}
+
+void Copier::queue(Change change) {
+  needs_lease_ |= change.is_leased && lease_ == 0;
+  changes_.add(std::move(change));
+}
+
 // ---- Following
 
 void Copier::watch(const client::ViewStart& start) {
@@ -113,9 +160,9 @@ void Copier::on_batch(client::ViewBatch batch) {
   for (client::Event& event : batch.events) {
     std::optional<std::string> key = clusters_.prefixes.copy_of(event.kv.key);
     if (!key) continue;
-    Change change{.key = *std::move(key), .revision = event.kv.mod_revision};
+    Change change{.key = *std::move(key), .revision = event.kv.mod_revision, .is_leased = event.kv.lease != 0};
     if (event.type == client::EventType::Put) change.value = std::move(event.kv.value);
-    changes_.add(std::move(change));
+    queue(std::move(change));
   }
   // An earlier mirror has written a part of the next revision. The copy then differs from the state at which the watch
   // has started, so a proof of progress does not apply before the events of that revision.
@@ -166,7 +213,7 @@ void Copier::start_comparison() {
     log_.info("comparing all keys ({})", comparison_reason_);
     comparison_reason_.clear();
     ++progress_.comparisons;
-    comparison_.emplace(clusters_, Comparison::Revisions{.source = source->revision});
+    comparison_.emplace(clusters_, Comparison::Revisions{.source = source->revision}, lease_);
     reported_at_ = sent;
     milestone_ = Milestone{sent, source->revision};
     commit();
@@ -192,7 +239,7 @@ void Copier::continue_comparison() {
     if (!differences) return fail_with(differences.error());
     busy_ = false;
     if (comparison_->source().cluster != checkpoint_.cluster) source_is_lost_ = true;
-    for (Difference& difference : *differences) changes_.add(std::move(difference.repair));
+    for (Difference& difference : *differences) queue(std::move(difference.repair));
     proceed();
   });
 }
@@ -200,7 +247,7 @@ void Copier::continue_comparison() {
 // ---- Transactions
 
 Checkpoint Copier::checkpoint_after(const Portion& portion) const {
-  Checkpoint next{.cluster = checkpoint_.cluster, .prefix = checkpoint_.prefix};
+  Checkpoint next{.cluster = checkpoint_.cluster, .prefix = checkpoint_.prefix, .lease = lease_};
   if (source_is_lost_) {
     next.cluster = kLostSource;
   } else if (comparison_) {
@@ -238,7 +285,8 @@ void Copier::commit() {
 void Copier::send(const Portion& portion, client::Compare expected) {
   train_.push_back({portion, checkpoint_after(portion)});
   ++unanswered_;
-  client::TxnRequest request{.compare = {leadership_, std::move(expected)}, .success = changes_.operations(portion)};
+  client::TxnRequest request{.compare = {leadership_, std::move(expected)},
+                             .success = changes_.operations(portion, lease_)};
   const std::string key = checkpoint_key(clusters_.prefixes.destination);
   request.success.push_back({client::PutRequest{.key = key, .value = encode(train_.back().checkpoint)}});
   auto done = [this, place = train_.size() - 1](Result<client::TxnResponse> answer) {
@@ -268,6 +316,7 @@ void Copier::finish_train() {
   for (const Transaction& one : train) {
     if (!one.answer || !one.answer->succeeded) break;
     checkpoint_ = one.checkpoint;
+    progress_.unrecorded_lease = 0;
     progress_.destination_revision = stored_at_ = one.answer->header.revision;
     changes_.remove(one.portion);
     progress_.changes += one.portion.changes;

@@ -32,6 +32,7 @@ struct Progress {
   uint64_t comparisons = 0;
   client::Revision destination_revision = 0;  // at which the copy had `revision`
   size_t train_bytes = Changes::kMaxBytes;    // which the link to the destination carries in time
+  client::LeaseId unrecorded_lease = 0;  // in no checkpoint yet; the next attempt takes it, so that retries leak none
 };
 
 class Copier {
@@ -79,6 +80,12 @@ class Copier {
   // Marks the checkpoint, and ends the attempt after that write.
   void give_up_source();
 
+  // Renews lease_ before all other work. If the lease has ended, as in a restore, a comparison writes its keys again.
+  void renew_lease();
+  // Grants lease_ for the first change that needs it.
+  void grant_lease();
+  void queue(Change change);
+
   // Follows the source from the state that the copy and the waiting changes add up to.
   void watch(const client::ViewStart& start);
   // Queues the changes of a batch.
@@ -124,6 +131,9 @@ class Copier {
   std::optional<Comparison> comparison_;
   Instant reported_at_;  // the last line about the comparison
   Changes changes_;
+  client::LeaseId lease_ = 0;  // Checkpoint::lease of the next transaction
+  bool needs_lease_ = false;   // lease_ is 0, and a waiting change is leased
+  bool has_warned_of_lease_ = false;
   std::vector<Transaction> train_;
   Instant train_sent_;
   size_t unanswered_ = 0;  // of train_

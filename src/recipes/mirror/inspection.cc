@@ -61,10 +61,10 @@ Result<Checkpoint> Inspection::own_checkpoint(const Prefixes& prefixes) const {
   if (fence) return promoted_copy();
   if (stored.mod_revision == 0) {
     if (!first_key) return Checkpoint{.cluster = source.cluster_id, .prefix = prefixes.source};
-    return fail(Code::Invalid,
-                fmt::format("the destination: it has keys such as {}, which no mirror has written; use "
-                            "--overwrite to replace them (in a failback: --demote), or another --to-prefix",
-                            quoted_key(*first_key)));
+    return fail(Code::Invalid, fmt::format("the destination: it has keys such as {}, which no mirror has written; use "
+                                           "a narrower prefix, another --to-prefix, or --overwrite (in a failback: "
+                                           "--demote), which deletes all keys that the source lacks",
+                                           quoted_key(*first_key)));
   }
   Result<Checkpoint> found = decode_checkpoint(stored.value);
   if (!found) return described("destination", found.error());

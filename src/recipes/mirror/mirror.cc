@@ -130,7 +130,7 @@ void Mirror::campaign(Instant limit) {
     if (!place && place.error().code == Code::Timeout) {
       return on_error({Code::Unavailable,
                        "the destination has no room for the election, or another mirror has won it; "
-                       "`witan status` shows a full quota"});
+                       "`witan status` shows a full quota, and writes that are held after a restore"});
     }
     if (!place) return on_error(described("destination", place.error()));
     timer_.cancel();

@@ -410,6 +410,23 @@ TEST_F(MirrorTest, NoMirrorWritesToAPromotedCopy) {
   EXPECT_EQ(promote_copy().value().revision, last.revision);
 }
 
+TEST_F(MirrorTest, CopiesOfLeasedKeysOutlastTheMirrorAndEndWithThePromotion) {
+  source_.put("/a/compared", "", 1);
+  source_.put("/a/detached", "", 1);
+  run({.once = true});
+  source_.put("/a/watched", "", 2);
+  source_.put("/a/detached", "");
+  EXPECT_EQ(run({.once = true}).end, Result<>());
+  copy_.end_lease(checkpoint().lease);  // as a restore does
+  EXPECT_EQ(run({.once = true}).end, Result<>());
+  loop_.run_for(seconds(3600));
+  EXPECT_TRUE(copy_has("/a/compared") && copy_has("/a/watched"));
+  EXPECT_EQ(copy_.leases(), 1);
+  EXPECT_TRUE(promote_copy() && promote_copy());
+  EXPECT_FALSE(copy_has("/a/compared") || copy_has("/a/watched"));
+  EXPECT_TRUE(copy_has("/a/detached"));
+}
+
 TEST_F(MirrorTest, DemotionThatCannotSucceedChangesNothing) {
   run({.once = true});
   ASSERT_TRUE(promote_copy());

@@ -21,6 +21,15 @@ Error no_copy_at(const std::string& prefix, const std::vector<client::KeyValue>&
                                      quoted_key(prefix), others)};
 }
 
+void end_copied_leases(client::Api& destination, const Checkpoint& checkpoint, client::Api::Done<Checkpoint> done) {
+  if (checkpoint.lease == 0) return done(checkpoint);
+  auto revoked = [checkpoint, done = std::move(done)](const Result<client::LeaseRevokeResponse>& response) mutable {
+    if (!response && response.error().code != Code::NotFound) return done(described("destination", response.error()));
+    done(checkpoint);
+  };
+  destination.revoke({.id = checkpoint.lease}, kRequestTimeout, std::move(revoked));
+}
+
 // `records` should have the checkpoint. A busy mirror changes the checkpoint before the transaction arrives. So both
 // branches write the fence, and the second attempt meets no mirror.
 void write_marks(client::Api& destination, const std::string& prefix, uint64_t id,
@@ -42,7 +51,7 @@ void write_marks(client::Api& destination, const std::string& prefix, uint64_t i
   auto written = [&destination, prefix, id, checkpoint,
                   done = std::move(done)](const Result<client::TxnResponse>& response) mutable {
     if (!response) return done(described("destination", response.error()));
-    if (response->succeeded) return done(std::move(checkpoint));
+    if (response->succeeded) return end_copied_leases(destination, *checkpoint, std::move(done));
     if (response->range(0) == nullptr)
       return done(fail(Code::Unavailable, "the destination: the answer is incomplete"));
     write_marks(destination, prefix, id, response->range(0)->kvs, std::move(done));

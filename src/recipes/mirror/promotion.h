@@ -4,6 +4,8 @@
 // * The *fence* is a key without a lease that replaces all keys of the election. So the next transaction of the active
 //   mirror fails, and no mirror is elected again, not even with --overwrite.
 // * The checkpoint gets another version. So a repair ends before it deletes the keys of the election.
+//
+// The promotion then ends Checkpoint::lease, and so deletes the locks and sessions of the source's clients.
 #pragma once
 
 #include <cstdint>

@@ -228,6 +228,10 @@ int run_promotion(const ClientCommand& command, const Arguments& arguments) {
   }
   const Result<mirror::Checkpoint> last = promote_copy(command, arguments);
   if (!last) return fail_mirror(command, arguments, "promote the copy", last.error());
+  if (last->lease != 0) print_error("witan: deleted the keys that had a lease in the source, such as locks");
+  print_error(
+      "witan: warning: fencing tokens and the numbers of sequential znodes do not continue from the source, and may be "
+      "lower here; see docs/operate/mirror.md#fail-over");
   const bool is_whole = last->has_reached(1);
   const std::string state =
       is_whole ? fmt::format("the last mirror left revision {} of the source", last->revision)
