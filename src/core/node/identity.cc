@@ -55,6 +55,7 @@ Result<std::optional<Identity>> read_identity(env::Disk& disk, const std::string
       case 9: identity.copy_mark = r.fixed64(); break;
       case 10: lineage = founding::decode_lineage(r.bytes()); break;
       case 11: identity.successor = founding::decode_report(r.bytes()).value_or(founding::ServerReport()); break;
+      case 12: identity.broken = r.bytes(); break;
       default: break;
     }
   }
@@ -78,6 +79,7 @@ Result<> write_identity(env::Disk& disk, const std::string& directory, const Ide
   if (identity.copy_mark != 0) w.fixed64(9, identity.copy_mark);
   if (identity.lineage != founding::Lineage()) w.bytes(10, encode_lineage(identity.lineage));
   if (identity.successor) w.bytes(11, encode_report(*identity.successor));
+  if (!identity.broken.empty()) w.bytes(12, identity.broken);
   std::string head(kMagic);
   put_fixed32(head, crc32c(body));
   return env::replace_file(disk, directory, directory + "/identity", head + body);
@@ -94,6 +96,7 @@ Error removed_error(const Identity& identity, const std::string& directory) {
 Result<> check_owner(const Identity& identity, const std::string& directory, const std::string& name,
                      const std::optional<std::string>& token) {
   if (identity.removed) return std::unexpected(removed_error(identity, directory));
+  if (!identity.broken.empty()) return fail(Code::Corrupt, "an earlier start has found that " + identity.broken);
   if (!identity.name.empty() && identity.name != name) {
     return fail(Code::Invalid, fmt::format("the data directory {} belongs to member {}, not to {}: start with --name "
                                            "{} (consul agent: -node), or with another --data-dir",

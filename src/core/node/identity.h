@@ -29,6 +29,7 @@ struct Identity {
   founding::Lineage lineage{};
   // The report of the cluster to which the member has yielded (core M20). The report has a lineage.
   std::optional<founding::ServerReport> successor{};
+  std::string broken{};  // not empty: the error with which the member has found its log unusable (core M8)
 
   friend bool operator==(const Identity&, const Identity&) = default;
 };
@@ -42,7 +43,7 @@ Result<> write_identity(env::Disk& disk, const std::string& directory, const Ide
 Error removed_error(const Identity& identity, const std::string& directory);
 
 // Checks at the start that the data directory may be used. Errors: it belongs to another member, to a removed member,
-// or, if a token is given, to a cluster with another token.
+// or, if a token is given, to a cluster with another token, or its log was found unusable.
 Result<> check_owner(const Identity& identity, const std::string& directory, const std::string& name,
                      const std::optional<std::string>& token);
 

@@ -103,6 +103,7 @@ struct Node::Core {
   void on_removed();
   void on_original(const env::Address& original);
   void on_successor(const founding::ServerReport& successor);
+  void on_broken(const Error& error);
   void displace();
   void make_peers(Rng rng);
   void expect_replay(const AppliedState& applied, const raft::Initial& initial);
@@ -185,6 +186,14 @@ void Node::Core::on_original(const env::Address& original) {
 void Node::Core::on_successor(const founding::ServerReport& successor) {
   if (start_check) start_check->store_successor(successor);
   displace();
+}
+
+// Only the present leader knows what the member has acknowledged. Without a mark, the member would vote at its next
+// start, and could elect a leader that lacks those entries.
+void Node::Core::on_broken(const Error& error) {
+  identity.broken = error.message;
+  if (const Result<> written = write_identity(environment.disk, options.data_dir, identity); !written)
+    logger.error("the data directory cannot be marked, so do not start this member again: {}", written.error().message);
 }
 
 void Node::Core::displace() {
@@ -280,6 +289,7 @@ ConsensusOptions Node::Core::consensus_options() {
                 .election = options.election};
   out.finder.own.lineage = complete_lineage(identity.lineage, !state->store().restore().skipped.spans.empty());
   out.on_successor = [this](const founding::ServerReport& successor) { on_successor(successor); };
+  out.on_broken = [this](const Error& error) { on_broken(error); };
   if (!identity.initial_configuration.empty()) out.finder.own.founders = first_members_of(identity);
   out.on_configuration = [this](const raft::Configuration& configuration) {
     std::vector<MemberInfo> members = list_members(configuration);

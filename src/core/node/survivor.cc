@@ -192,6 +192,7 @@ Result<Identity> create_cluster_from_survivor(const std::string& data_dir, const
   identity.known_members.clear();
   identity.copy_mark = 0;  // the original belongs to another cluster from now on
   identity.successor.reset();
+  identity.broken.clear();
   const founding::Lineage former = complete_lineage(identity.lineage, !survivor.store->restore().skipped.spans.empty());
   identity.lineage = lineage_after_recovery(former, survivor.identity.cluster_id, context.now);
   TRY(survivor.store->begin_cluster(identity.cluster_id, revision_bump, plan));

@@ -41,6 +41,7 @@ void Consensus::on_output(raft::Output& output) {
   if (output.install) state_.post(&StatePort::install, std::move(*output.install));
   if (output.persist) log_.write(std::move(*output.persist));
   if (output.broken) {
+    if (options_.on_broken) options_.on_broken(*output.broken);
     log_.drain([this, why = std::move(*output.broken)]() mutable { state_.post(&StatePort::fatal, std::move(why)); });
   }
   for (const raft::Fetch& wanted : output.fetches) {

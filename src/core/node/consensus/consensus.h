@@ -78,6 +78,7 @@ struct ConsensusOptions {
   PaceWatch::ProcessorTime processor_time = nullptr;
   std::function<void(const raft::Configuration&)> on_configuration;
   std::function<void(const founding::ServerReport&)> on_successor;  // the member must yield (core M20)
+  std::function<void(const Error&)> on_broken;                      // before the member ends with that error (core M8)
 };
 
 class Consensus final : public peer::Handler, public ConsensusPort, private RaftHandler {

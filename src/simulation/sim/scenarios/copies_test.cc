@@ -30,6 +30,10 @@ TEST(OldCopies, AMemberThatLostAcknowledgedEntriesStops) {
   world.member(victim).start();
   expect_end(world, victim, "older copy");
   client.put("a", "2").expect_ok();
+  // A supervisor starts the member again, when no leader can tell it about the loss.
+  world.member(world.leader()).kill();
+  world.member(victim).start();
+  expect_end(world, victim, "an earlier start has found");
 }
 
 // A new leader asks for the end of the member's log, and sends all missing entries.
