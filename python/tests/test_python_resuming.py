@@ -230,3 +230,14 @@ def test_application_resumes_after_each_setback(cluster):
     outlast_the_lease()
     shutil.copy(operator.folder / "app.context", app.context)
     resumes(6)
+
+
+def test_cache_catches_up_over_a_narrow_link(tmp_path):
+    with machines.network_in(tmp_path) as network:
+        cluster = Recommended(network)
+        app = cluster.grant("app", "--read", "/app/")
+        with app.inside(), witan.Client.from_context(app.context) as client:
+            cache = client.cache("/app/")
+            network.narrow(app, "512kbit")
+            cluster.operator.run("head -c 1M /dev/urandom | witan put /app/large -")
+            eventually(lambda: cache.get("/app/large"), 60)

@@ -103,6 +103,15 @@ def test_hanging_calls_end_with_a_new_process_or_after_the_grace(start, tmp_path
         assert not os.path.exists(f"/proc/{int((tmp_path / name).read_text())}")
 
 
+def test_tasks_behind_a_blocked_event_loop_run_after_the_restart(start):
+    queue, worker = start("q", "--grace=0", kind="AsyncClient")
+    call(queue, "waits", timeout=2)
+    wait_for(worker, "running")
+    assert queue.wait(call(queue, "process"), 40).state == "done"
+    wait_for(worker, "replacing the process")
+    assert states(queue) == [("failed", 1), ("done", 1)]
+
+
 def test_spare_thread_replaces_a_function_that_hangs(client):
     queue, end = client.queue("/q"), threading.Event()
     hangs = queue.task(name="hangs", timeout=0.01, max_attempts=1)(lambda: end.wait(60))

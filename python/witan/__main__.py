@@ -10,6 +10,7 @@ import sys
 from typing import Any
 
 import witan
+from witan._blocked_loop import BlockedLoop
 from witan._handlers import log
 from witan._worker_process import WorkerProcess
 
@@ -78,20 +79,29 @@ def work(options: argparse.Namespace) -> None:
     output = logging.StreamHandler()
     output.setFormatter(JsonLines() if options.json else logging.Formatter("%(asctime)s %(levelname)s %(message)s"))
     logging.basicConfig(level=logging.INFO, handlers=[output])
+
+    def on_hang(error: witan.Error | None) -> None:
+        if error is None and blocked_loop.has_stopped_worker:
+            error = witan.TimeoutError("a task has blocked the event loop")
+        process.end_hanging_calls(error)
+
     worker = queue.function_worker(
         capacity=options.capacity,
         tags=options.tag,
         name=options.name,
         grace=options.grace,
-        on_hang=process.end_hanging_calls,
+        on_hang=on_hang,
     )
+    blocked_loop = BlockedLoop(queue._functions, worker.stop)
     process.stop_at_signals(worker.stop)
     log.info("starting a worker of %r for %s", queue.name, ", ".join(queue._functions.names()))
     try:
         if (running := worker.run()) is not None:  # with an AsyncClient
-            asyncio.run(running)
+            asyncio.run(blocked_loop.watch_during(running))
     except witan.TimeoutError as error:  # the hanging function has returned after the worker had left
         process.end_hanging_calls(error)
+    if blocked_loop.has_stopped_worker:  # likewise
+        on_hang(None)
     log.info("the worker has stopped")
 
 

@@ -30,6 +30,7 @@ def current_task() -> Task[Any]:
 class Functions:
     def __init__(self) -> None:
         self._by_name: dict[str, Function] = {}
+        self.on_loop: dict[asyncio.Task[Any] | None, Task[Any]] = {}  # the running attempts of an AsyncClient
 
     def add(self, function: Function, name: str) -> str:
         """Returns the name."""
@@ -62,6 +63,9 @@ class Functions:
             raise errors.NotFoundError(f"this worker has no function {name!r}; give such tasks the tag fn:NAME")
         call = functools.partial(function, *args, **kwargs)
         token = _current.set(task)
+        caller = asyncio.current_task() if isinstance(mode, Async) else None
+        if caller is not None:
+            self.on_loop[caller] = task
         try:
             blocks_loop = isinstance(mode, Async) and not inspect.iscoroutinefunction(function)
             return encode_result(await result_of(await _on_thread(task, call) if blocks_loop else call()))
@@ -69,6 +73,7 @@ class Functions:
             error.add_note(f"in attempt {task.attempt} of the task {task.id!r}, function {name}")
             raise
         finally:
+            self.on_loop.pop(caller, None)
             _current.reset(token)
 
 

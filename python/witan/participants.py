@@ -123,7 +123,10 @@ class Participant(Handle[Mode]):
         spare_threads: int = 0,
         on_hang: OnHang | None = None,
     ) -> Callable[[TaskHandler[Mode]], Runner[Mode]]:
-        """As TaskQueue.worker(), but a task with a partition_task_id() runs at the primary of its partition."""
+        """As TaskQueue.worker(), but a task with a partition_task_id() runs at the primary of its partition.
+
+        The handler takes two arguments: the Task, and the Role of that primary.
+        """
 
         def decorate(handler: TaskHandler[Mode]) -> Runner[Mode]:
             async def attempt(native_task: Any, native_role: Any) -> Data:

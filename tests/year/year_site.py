@@ -17,7 +17,6 @@ import re
 import shutil
 import subprocess
 import sys
-import sys
 import threading
 import time
 
