@@ -389,6 +389,21 @@ def test_backlog_crosses_a_narrow_link(make_recommended, far):
     eventually(lambda: b.operator.witan("get", "/config/last", code=None), 90, pause_s=1)
 
 
+def test_promotion_names_the_places_that_need_more_than_keys_and_values(make_recommended):
+    a, b = make_recommended(name="a").operator, make_recommended(name="b").operator
+    a.run("witan task submit /plain/q x && echo 1 > limit && witan config push /plain/limit limit && "
+          "witan put /plain/at-1800000000 x && "
+          "witan task submit /tasks/q x --id load && witan task submit /tasks/q x --after load && "
+          "witan consul kv put pg/leader a")
+    a.kazoo().create("/znodes/jobs/j-", sequence=True, makepath=True)
+    places = {"/plain/": None, "/tasks/": '"/tasks/q"', "/znodes/": '"/znodes/jobs/"', "/consul/": "Consul's entries"}
+    for prefix, place in places.items():
+        mirror = ("witan", "mirror", prefix, "--to-context", b.context)
+        a.execute(*mirror, "--once")
+        report = json.loads(a.execute(*mirror, "--promote", "--json", code=3 if place else 0).stdout)
+        assert [place in caution for caution in report.get("cautions", [])] == ([True] if place else [])
+
+
 def test_copy_is_promoted_at_a_full_quota(make_cluster, tmp_path):
     with Pair(tmp_path, make_cluster(1, "witan")[0], make_cluster(1, "witan", quota_bytes=4 << 20)[0]) as pair:
         mirror = pair.mirror().says("following")

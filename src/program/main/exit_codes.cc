@@ -33,7 +33,7 @@ constexpr ExitCodeMeaning kExitCodeMeanings[] = {
     {"3", "services", "with --problems: a key is unreadable"},
     {"3", "config push,config rollback", "a follower does not use the active version"},
     {"3", "config status", "a follower does not use the active version, or a key is unreadable"},
-    {"3", "mirror", "with --verify: the copy differs from its source; with --promote: the copy may be incomplete"},
+    {"3", "mirror", "with --verify: the copy differs from its source; with --promote: the copy needs a check"},
     {"3", "archive", "with --verify: a file is damaged or missing"},
     {"3", "undo", "a key could not be put back"},
     {"3", "member can-stop", "the member must keep running"},

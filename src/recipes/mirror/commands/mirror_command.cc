@@ -6,8 +6,10 @@
 
 #include <fmt/format.h>
 
+#include "client/connection/pager.h"
 #include "client/library/client_config.h"
 #include "core/serving/http_server.h"
+#include "foundation/base/printable.h"
 #include "foundation/os/log.h"
 #include "foundation/os/loop.h"
 #include "foundation/os/machine.h"
@@ -19,6 +21,7 @@
 #include "program/cli/connection_advice.h"
 #include "program/cli/keep_trying.h"
 #include "program/cli/terminal.h"
+#include "recipes/mirror/cautions.h"
 #include "recipes/mirror/commands/mirror_report.h"
 #include "recipes/mirror/mirror.h"
 #include "recipes/mirror/promotion.h"
@@ -222,6 +225,32 @@ Result<mirror::Checkpoint> promote_copy(const ClientCommand& command, const Argu
   return result;
 }
 
+// Reads the names of all keys of the copy.
+Result<std::vector<std::string>> find_cautions(const ClientCommand& command, const Arguments& arguments) {
+  MirrorProcess process;
+  TRY(process.open(command, arguments));
+  client::RangeRequest names = mirror::range_of(process.prefixes.destination);
+  names.keys_only = true;
+  client::Pager pager(*process.destination.api, names, client::Pager::Revisions::Latest);
+  mirror::Cautions cautions;
+  Result<std::vector<std::string>> result = fail(Code::Unknown, "it was stopped");
+  pager.read_rest([&](const Result<client::RangeResponse>& page) {
+    if (!page) {
+      result = page.error();
+      return process.loop.stop();
+    }
+    for (const client::KeyValue& entry : page->kvs) {
+      if (!entry.key.starts_with(mirror::kOwnKeys)) cautions.add_key(entry.key);
+    }
+    if (page->more) return;
+    result = cautions.sentences();
+    process.loop.stop();
+  });
+  const os::Signals signals(process.loop, [&](int /*number*/) { process.loop.stop(); });
+  process.loop.run();
+  return result;
+}
+
 int run_promotion(const ClientCommand& command, const Arguments& arguments) {
   if (arguments.has("--verify") || arguments.has("--overwrite") || arguments.has("--demote")) {
     return fail_usage("--promote does not go with --verify, --overwrite or --demote");
@@ -232,14 +261,21 @@ int run_promotion(const ClientCommand& command, const Arguments& arguments) {
   print_error(
       "witan: warning: fencing tokens and the numbers of sequential znodes do not continue from the source, and may be "
       "lower here; see docs/operate/mirror.md#fail-over");
+  const Result<std::vector<std::string>> cautions = find_cautions(command, arguments);
+  if (!cautions) return fail_mirror(command, arguments, "check the copy, which is promoted", cautions.error());
+  for (const std::string& caution : *cautions) print_error("witan: warning: " + printable(caution));
   const bool is_whole = last->has_reached(1);
   const std::string state =
       is_whole ? fmt::format("the last mirror left revision {} of the source", last->revision)
                : "the last mirror was interrupted or lost its source, so the copy may mix two states; check its keys";
   const int printed =
-      print_now(command.json ? wire::JsonObject().field("revision", last->revision).field("whole", is_whole).line()
+      print_now(command.json ? wire::JsonObject()
+                                   .field("revision", last->revision)
+                                   .field("whole", is_whole)
+                                   .optional("cautions", *cautions)
+                                   .line()
                              : fmt::format("promoted the copy: no mirror writes to it any more\n{}\n", state));
-  return printed != kDone || is_whole ? printed : kCopyDiffers;
+  return printed != kDone || (is_whole && cautions->empty()) ? printed : kCopyDiffers;
 }
 
 int run_mirror(const Client& /*client*/, const ClientCommand& command, const Arguments& arguments) {

@@ -1,0 +1,28 @@
+// Cautions: the places in a promoted copy whose applications need more than keys and values.
+//
+// A copy lacks the source's revisions, its counters of sequential znodes, and the attributes of Consul's entries. Only
+// the names of the keys are left to show where that matters, so a caution may be needless.
+#pragma once
+
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace witan::mirror {
+
+class Cautions {
+ public:
+  // Requires the keys in ascending order.
+  void add_key(std::string_view key);
+  // One sentence for each kind that was found, with its first places and the remedy.
+  std::vector<std::string> sentences() const;
+
+ private:
+  std::string pinning_queue_;  // the name before the last key of a dependency
+  std::set<std::string> queues_with_dependencies_;
+  std::set<std::string> sequence_parents_;
+  bool has_consul_entries_ = false;
+};
+
+}  // namespace witan::mirror
