@@ -165,6 +165,19 @@ def test_token_of_a_grant_from_an_earlier_level_ends_with_its_user(make_recommen
     assert app.consul("PUT", "/v1/kv/a", "1").status == 403
 
 
+def test_grant_names_the_others_who_get_its_rights(make_recommended):
+    operator = make_recommended().operator
+    operator.run("witan auth role add lms && for user in lms alice; do witan auth user add $user --no-password "
+                 "--role lms; done && witan consul acl policy create -name lms -rules ''")
+    anonymous = "/v1/acl/token/00000000-0000-0000-0000-000000000002"
+    assert operator.consul("PUT", anonymous, {"Policies": [{"Name": "lms"}]}).status == 200
+    assert "root's rights to every caller without credentials" in operator.run("witan grant lms --admin", 1)
+    output = operator.run("witan grant lms --write /grades/ --sessions")
+    for warning in ("the user alice has", "every caller without credentials has", "need --renew"):
+        assert warning in output
+    assert "warning" not in operator.run("witan grant own --sessions && witan grant own --sessions --write /own/")
+
+
 def test_backup_and_compaction_need_no_further_right(recommended):
     saver, compactor = recommended.grant("saver", "--backup"), recommended.grant("compactor", "--compact")
     saver.witan("backup", "copy.db")

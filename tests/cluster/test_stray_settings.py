@@ -54,3 +54,15 @@ def test_status_and_can_stop_warn_if_the_name_leads_to_only_one_member(make_reco
     assert warning in operator.execute("witan", "member", "can-stop", "n1").stderr
     cluster.publish()
     eventually(lambda: "the seeds" not in operator.witan("status"), pause_s=1)
+
+
+def test_change_of_the_seed_names_the_flag_that_keeps_old_contexts_working(make_recommended):
+    cluster = make_recommended()
+    app, flag = cluster.grant("app", "--write", "/app/"), f"--cert-hosts {cluster.seed}"
+    cluster.network.publish(cluster.members, "new.test")
+    cluster.operator.run(f"sed -i '/^seeds/s/{cluster.seed}/new.test/' cluster.secret")
+    assert flag in cluster.operator.run("witan cluster context cluster.secret")
+    cluster.members[0].restart()
+    assert "--cert-hosts" in app.witan("put", "/app/a", "1", code=1)
+    cluster.members[0].restart(flag)
+    app.witan("put", "/app/a", "1")

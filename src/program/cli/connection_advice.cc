@@ -89,6 +89,8 @@ std::string advice_for_unknown_credentials(const Connection& connection) {
 std::string advice_for_refusal(const Connection& connection, const Error& error, const ConnectionWords& words) {
   using enum client::ErrorKind;
   const unsigned status = http::consul_status(error);
+  if (connection.context && env::is_tls_rejection(error.message) && error.message.contains("hostname mismatch"))
+    return "\nIf the seeds of the cluster have changed, start the members with the old name in --cert-hosts.";
   if (env::is_tls_rejection(error.message) || error.message.contains("(This port needs TLS")) {
     return advice_for_tls(connection, words);
   }

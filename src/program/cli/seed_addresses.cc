@@ -116,6 +116,14 @@ std::vector<std::string> follow_seeds(os::CredentialText& context, const std::ve
       context.fields[field.name] = *fresh;
     }
   }
+  SeedHosts dropped = change.former;
+  std::erase_if(dropped, [&change](const std::string& host) { return change.present.contains(host); });
+  if (!dropped.empty()) {
+    notes.push_back(
+        fmt::format("other contexts may still name the former seeds, which the members' certificates will lack: start "
+                    "the members with --cert-hosts {}",
+                    absl::StrJoin(dropped, ",")));
+  }
   return notes;
 }
 

@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "client/connection/error_kind.h"
 #include "core/store/feature_level.h"
 #include "foundation/os/machine.h"
 #include "foundation/wire/json_object.h"
@@ -52,6 +53,8 @@ class Grant {
     TRY(prepare_files());
     TRY(check_feature_level());
     TRY(warn_of_inherited_root());
+    TRY(check_other_holders(rights, users));
+    warn_of_missing_token(rights);
     TRY(add_rights(rights));
     IssuedUser user{.name = name_, .roles = rights.roles};
     user.roles.push_back(role_);
@@ -100,6 +103,46 @@ class Grant {
                       "that, use --revoke, and grant again",
                       name_));
     return {};
+  }
+
+  Result<AuthCalls::Names> other_users_with_role(const AuthCalls::Names& users) const {
+    AuthCalls::Names others;
+    for (const std::string& user : users) {
+      const Result<AuthCalls::Names> roles = calls_.roles_of(user);
+      if (!roles && client::error_kind(roles.error()) != client::ErrorKind::UserNotFound) return roles.error();
+      if (roles && user != name_ && std::ranges::count(*roles, role_) > 0) others.push_back(user);
+    }
+    return others;
+  }
+
+  // The rights go into the role and the policy of the grant's name, which others may hold, as after an import.
+  // Operators also share a role on purpose, so only the rights of root are refused.
+  Result<> check_other_holders(const GrantedRights& rights, const AuthCalls::Names& users) const {
+    std::vector<std::string> holders;
+    if (consul_ && !rights.rules.empty()) holders = TRY(consul_->other_holders_of_policy());
+    if (!holders.empty() && arguments_.has("--admin")) {
+      return fail(Code::Invalid, fmt::format("the policy {} would give root's rights to {} too: choose another name",
+                                             name_, holders.front()));
+    }
+    const AuthCalls::Names roles = TRY(calls_.roles());
+    if (!rights.keys.empty() && std::ranges::count(roles, role_) > 0) {
+      const AuthCalls::Names others = TRY(other_users_with_role(users));
+      for (const std::string& user : others) holders.push_back("the user " + user);
+      const std::vector<std::string> tokens =
+          TRY(consul_ ? consul_->other_tokens_with_role() : std::vector<std::string>());
+      for (const std::string& accessor : tokens) holders.push_back(name_of_token(accessor));
+    }
+    for (const std::string& holder : holders) {
+      print_error(
+          fmt::format("witan: warning: {} has the role or the policy {}, and so gets these rights too", holder, name_));
+    }
+    return {};
+  }
+
+  // The policy reaches a user only through the token, which an imported user lacks.
+  void warn_of_missing_token(const GrantedRights& rights) const {
+    if (makes_context() || !consul_ || consul_->had_token() || rights.rules.empty()) return;
+    print_error(fmt::format("witan: warning: {} has no token, so its rights in Consul's API need --renew", name_));
   }
 
   Result<> prepare_files() {
@@ -188,11 +231,7 @@ class Grant {
     TRY(consul_->delete_tokens());
     // A promoted datacenter has the tokens of the former primary's grants, but not their users.
     if (!user_exists_ && !consul_->had_token()) return fail(Code::NotFound, "there is no user " + name_);
-    bool is_shared = false;
-    for (const std::string& user : users) {
-      const AuthCalls::Names roles = TRY(calls_.roles_of(user));
-      is_shared |= user != name_ && std::ranges::count(roles, role_) > 0;
-    }
+    const bool is_shared = !TRY(other_users_with_role(users)).empty();
     if (!is_shared) TRY(delete_rights());
     if (!user_exists_)
       return report(

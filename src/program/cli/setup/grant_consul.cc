@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/auth/tables.h"
 #include "foundation/http/consul_error.h"
 #include "foundation/wire/granted_token.h"
 #include "foundation/wire/json_object.h"
@@ -51,6 +52,10 @@ std::string own_rules_of(const wire::Json& token) {
 }
 
 }  // namespace
+
+std::string name_of_token(const std::string& accessor) {
+  return accessor == auth::kAnonymousToken ? "every caller without credentials" : "the token " + accessor;
+}
 
 Result<ConsulGrant> ConsulGrant::connect(Connection connection, std::string name,
                                          const std::vector<std::string>& roles) {
@@ -185,6 +190,20 @@ Result<std::vector<std::string>> ConsulGrant::other_tokens_with_role() const {
   }
   TRY(document.check());
   return accessors;
+}
+
+Result<std::vector<std::string>> ConsulGrant::other_holders_of_policy() const {
+  std::vector<std::string> holders;
+  if (is_local_) return holders;
+  const std::string id = wire::JsonDocument(TRY(policy_named(consul_, name_))).root()["ID"].text();
+  if (id.empty()) return holders;
+  const wire::JsonDocument tokens(TRY(consul_.call("GET", ConsulUrl("acl/tokens").with("policy", id))).body);
+  for (const wire::Json& token : tokens.root().items()) {
+    if (wire::grant_of_token(token) != name_) holders.push_back(name_of_token(token["AccessorID"].text()));
+  }
+  const wire::JsonDocument roles(TRY(consul_.call("GET", ConsulUrl("acl/roles").with("policy", id))).body);
+  for (const wire::Json& role : roles.root().items()) holders.push_back("the role " + role["Name"].text());
+  return holders;
 }
 
 Result<GrantedToken> ConsulGrant::create_token(const std::string& local_rules) const {

@@ -20,6 +20,9 @@ struct GrantedToken {
   std::string secret;
 };
 
+// The token as the holder of a right, for a message.
+std::string name_of_token(const std::string& accessor);
+
 // All functions that return a Result block, and can be repeated after a failure.
 class ConsulGrant {
  public:
@@ -48,6 +51,8 @@ class ConsulGrant {
   Result<> delete_tokens() const;
   // The accessors of the tokens that have role(), but that wire::grant_of_token() does not count to this grant.
   Result<std::vector<std::string>> other_tokens_with_role() const;
+  // The other tokens and the roles that have the grant's policy, each as "the token ID" or "the role NAME".
+  Result<std::vector<std::string>> other_holders_of_policy() const;
 
  private:
   struct StoredToken {
