@@ -94,7 +94,7 @@ class Machine(Host):
 
     def stop(self):
         self.process.terminate()
-        assert self.process.wait(harness.STOP_TIMEOUT_S) == 0, self.log()
+        assert self.process.wait(harness.STOP_TIMEOUT_S) == 0, f"exit code {self.process.returncode}: {self.log()}"
 
     def kill(self):
         self.process.kill()

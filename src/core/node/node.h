@@ -124,7 +124,7 @@ class Node {
   // Locks and recovers a prepared data directory. Blocks until the directory is read. Errors: another process has
   // locked the directory, the log is damaged, the directory belongs to another cluster.
   static Result<std::unique_ptr<Node>> open(Options options, Environment environment);
-  // Requires: the loops of the environment have stopped.
+  // Requires: the loops of the environment have stopped, and its workers run no more work.
   ~Node();
 
   // Creates a Client for an API loop; call it before start(). Destroy the Client on `loop` or after `loop` has stopped.

@@ -1,5 +1,6 @@
 #include "foundation/os/worker.h"
 
+#include <future>
 #include <utility>
 
 namespace witan::os {
@@ -22,6 +23,13 @@ void Worker::run(Task work, Task done) {
     queue_.push_back({std::move(work), std::move(done)});
   }
   strand_.request();
+}
+
+void Worker::wait_for_work() {
+  std::promise<void> reached;
+  const std::future<void> result = reached.get_future();
+  run([reached = std::move(reached)]() mutable { reached.set_value(); }, {});
+  result.wait();
 }
 
 void Worker::serve() {

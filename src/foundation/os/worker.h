@@ -24,6 +24,8 @@ class Worker final : public env::Worker {
 
   // From any thread.
   void run(Task work, Task done) override;
+  // Returns when all work that was submitted before has run. Must not be called on the pool.
+  void wait_for_work();
 
  private:
   struct Job {

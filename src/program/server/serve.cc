@@ -104,6 +104,11 @@ class MemberProcess {
                                                      .processor_time = os::processor_time},
         machine_(loop_, {.log = config.data_dir + "/log", .snapshots = config.data_dir + "/snapshots"}),
         metrics_(&machine_) {}
+  // Submitted work uses the node's log and snapshot files, and the node is destroyed before the workers.
+  ~MemberProcess() {
+    log_worker_.wait_for_work();
+    file_worker_.wait_for_work();
+  }
 
   int run(const BackupReader& read_backup);
   // True if this member has lost its place in the cluster, and the process should begin again and wait for a place.

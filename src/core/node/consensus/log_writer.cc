@@ -111,11 +111,13 @@ void LogWriter::measure(env::MetricPage& page) const {
   page.add(kSlowShare, static_cast<double>(slow) / static_cast<double>(recent_.size()));
 }
 
+// Earlier persists are in the write in progress or in the next one. Later writes are not awaited, because a follower of
+// a busy leader always has one.
 void LogWriter::drain(Task done) {
   worker_.run([] {},
               [this, done = std::move(done)]() mutable {
                 if (!busy_since_) return done();
-                drain(std::move(done));
+                worker_.run([] {}, std::move(done));
               });
 }
 
