@@ -422,6 +422,17 @@ def test_demotion_from_a_copy_that_was_never_promoted_keeps_the_newer_writes(pai
     assert pair.source.value(b"/a/newer") == b"1"
 
 
+def test_second_failover_in_the_middle_of_a_failback_keeps_its_writes(pair):
+    back = ("mirror", "/a/", "--endpoints", pair.servers[1].endpoint, "--to", pair.servers[0].endpoint)
+    for words, flag in ((pair.words, "--once"), (pair.words, "--promote"), (back, "--demote"), (back, "--promote"),
+                        (pair.words, "--promote")):
+        run(*words, flag)
+    pair.copy.put(b"/a/newer", b"1")
+    assert "either side" in run(*pair.words, "--demote", code=1)
+    run(*back, "--demote", "--overwrite")
+    assert pair.source.value(b"/a/newer") == b"1"
+
+
 def test_second_failback_without_a_promotion_reports_the_extra_key(pair):
     back = ("mirror", "/a/", "--endpoints", pair.servers[1].endpoint, "--to", pair.servers[0].endpoint)
     pair.copy.put(b"/a/1")
@@ -456,7 +467,7 @@ def test_released_mirror_closes_no_loop_and_leaves_a_promoted_copy_alone(pair, r
     running = pair.start("running", releases.program(release), *pair.words).says("following")
     back = ("mirror", "/a/", "--endpoints", pair.servers[1].endpoint, "--to", pair.servers[0].endpoint)
     assert "close a loop" in run(*back, code=1)
-    run(*pair.words, "--promote")
+    assert "unmarked" in run(*pair.words, "--promote", code=3)
     pair.copy.put(b"/a/x", b"new")
     pair.source.put(b"/a/x", b"old")
     running.says("/promoted")

@@ -42,6 +42,7 @@ std::string encode(const Checkpoint& checkpoint) {
   out.optional("promoted", checkpoint.promoted).field("cluster", checkpoint.cluster);
   out.field("prefix", wire::url_encode(checkpoint.prefix, "/")).field("revision", checkpoint.revision);
   out.optional("comparing", checkpoint.comparing).optional("partial", checkpoint.partial);
+  out.optional("knows_leases", checkpoint.knows_leases);
   return out.optional("lease", static_cast<uint64_t>(checkpoint.lease)).close('}').take();
 }
 
@@ -54,6 +55,7 @@ Result<Checkpoint> decode_checkpoint(std::string_view value) {
   const auto comparing = in["comparing"].number<uint64_t>();
   const bool partial = in["partial"].flag();
   const bool promoted = in["promoted"].flag();
+  const bool knows_leases = in["knows_leases"].flag();
   const auto lease = static_cast<client::LeaseId>(in["lease"].number<uint64_t>());
   const uint32_t version = promoted ? kPromotedVersion : kCheckpointVersion;
   if (in["version"].number<uint32_t>() != version || !document.check() || !prefix ||
@@ -66,7 +68,8 @@ Result<Checkpoint> decode_checkpoint(std::string_view value) {
                     .comparing = static_cast<client::Revision>(comparing),
                     .partial = partial,
                     .promoted = promoted,
-                    .lease = lease};
+                    .lease = lease,
+                    .knows_leases = knows_leases};
 }
 
 }  // namespace witan::mirror

@@ -33,6 +33,7 @@ struct Checkpoint {
   // In the destination: owns the copies of the keys that have a lease in the source, such as locks. It lasts until a
   // promotion ends it, because no client of the source could release those copies afterwards. 0: none yet.
   client::LeaseId lease = 0;
+  bool knows_leases = false;  // no such copy lacks that lease; false after a refused grant or an earlier release
 };
 
 inline constexpr std::string_view kMirrorRecords = "/witan/mirrors/";

@@ -46,7 +46,7 @@ Copier::Copier(const Clusters& clusters, Start start, Progress& progress, const 
     progress_.revision = checkpoint_.revision;
     watch({.cluster = checkpoint_.cluster, .revision = checkpoint_.revision});
   }
-  // The stored checkpoint counts, because an overwrite starts from a new one.
+  // An overwrite starts from a blank checkpoint, but keeps the lease of the stored checkpoint.
   lease_ = decode_checkpoint(start.found.stored.value).value_or(Checkpoint()).lease;
   if (lease_ == 0) lease_ = progress_.unrecorded_lease;
   if (lease_ != 0) renew_lease();
@@ -118,10 +118,12 @@ void Copier::grant_lease() {
     if (is_outage) return fail_with(described("destination", granted.error()));
     if (granted) {
       lease_ = progress_.unrecorded_lease = granted->id;
-    } else if (!has_warned_of_lease_) {
-      has_warned_of_lease_ = true;
-      log_.warn("the destination grants no further lease ({}), so copied locks would outlast a promotion",
-                granted.error().message);
+    } else if (knows_leases_) {
+      knows_leases_ = false;
+      log_.warn(
+          "the destination grants no further lease ({}), so copied locks would outlast a promotion; raise the limit, "
+          "and then use --overwrite --once",
+          granted.error().message);
     }
     busy_ = needs_lease_ = false;
     proceed();
@@ -213,6 +215,7 @@ void Copier::start_comparison() {
     log_.info("comparing all keys ({})", comparison_reason_);
     comparison_reason_.clear();
     ++progress_.comparisons;
+    knows_leases_ = true;
     comparison_.emplace(clusters_, Comparison::Revisions{.source = source->revision}, lease_);
     reported_at_ = sent;
     milestone_ = Milestone{sent, source->revision};
@@ -247,7 +250,8 @@ void Copier::continue_comparison() {
 // ---- Transactions
 
 Checkpoint Copier::checkpoint_after(const Portion& portion) const {
-  Checkpoint next{.cluster = checkpoint_.cluster, .prefix = checkpoint_.prefix, .lease = lease_};
+  Checkpoint next{
+      .cluster = checkpoint_.cluster, .prefix = checkpoint_.prefix, .lease = lease_, .knows_leases = knows_leases_};
   if (source_is_lost_) {
     next.cluster = kLostSource;
   } else if (comparison_) {

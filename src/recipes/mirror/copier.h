@@ -131,9 +131,9 @@ class Copier {
   std::optional<Comparison> comparison_;
   Instant reported_at_;  // the last line about the comparison
   Changes changes_;
-  client::LeaseId lease_ = 0;  // Checkpoint::lease of the next transaction
-  bool needs_lease_ = false;   // lease_ is 0, and a waiting change is leased
-  bool has_warned_of_lease_ = false;
+  client::LeaseId lease_ = 0;                     // Checkpoint::lease of the next transaction
+  bool needs_lease_ = false;                      // lease_ is 0, and a waiting change is leased
+  bool knows_leases_ = checkpoint_.knows_leases;  // for the next transaction
   std::vector<Transaction> train_;
   Instant train_sent_;
   size_t unanswered_ = 0;  // of train_

@@ -28,10 +28,14 @@ Result<> check_direction(const std::optional<Checkpoint>& reverse, const Inspect
                 "writes; mirror in the other direction with --once, and then with --promote");
   }
   if (!found.fence) return {};
-  // A repeated promotion rewrites the fence, so only the creation marks the failover.
-  const bool source_has_taken_over =
-      reverse && std::max(reverse->revision, reverse->comparing) >= found.fence->create_revision;
-  if (source_has_taken_over) return {};
+  // All three revisions are the destination's. Each further promotion changes the fence, and may be a further failover.
+  const client::Revision copied = reverse ? std::max(reverse->revision, reverse->comparing) : 0;
+  if (copied >= found.fence->mod_revision) return {};
+  if (copied >= found.fence->create_revision) {
+    return fail(Code::Invalid,
+                "the destination: it was promoted again after the source had copied it, so either side may be the "
+                "newer one; make the side that the applications use the source, and add --overwrite");
+  }
   return fail(Code::Invalid,
               "the destination: it was promoted, and the source has none of its writes since then; for a failback, "
               "swap the source and the destination. To discard those writes, as after a drill, add --overwrite");

@@ -422,9 +422,22 @@ TEST_F(MirrorTest, CopiesOfLeasedKeysOutlastTheMirrorAndEndWithThePromotion) {
   loop_.run_for(seconds(3600));
   EXPECT_TRUE(copy_has("/a/compared") && copy_has("/a/watched"));
   EXPECT_EQ(copy_.leases(), 1);
+  EXPECT_TRUE(checkpoint().knows_leases);
   EXPECT_TRUE(promote_copy() && promote_copy());
   EXPECT_FALSE(copy_has("/a/compared") || copy_has("/a/watched"));
   EXPECT_TRUE(copy_has("/a/detached"));
+}
+
+TEST_F(MirrorTest, RefusedLeaseStopsNoCopyAndIsRecorded) {
+  run();
+  copy_.deny("LeaseGrant");
+  source_.put("/a/lock", "", 1);
+  settle();
+  EXPECT_TRUE(copy_has("/a/lock"));
+  copy_.allow("LeaseGrant");
+  source_.put("/a/later", "", 1);
+  settle();
+  EXPECT_FALSE(promote_copy().value().knows_leases);
 }
 
 TEST_F(MirrorTest, DemotionThatCannotSucceedChangesNothing) {

@@ -9,7 +9,6 @@
 #include "client/connection/pager.h"
 #include "client/library/client_config.h"
 #include "core/serving/http_server.h"
-#include "foundation/base/printable.h"
 #include "foundation/os/log.h"
 #include "foundation/os/loop.h"
 #include "foundation/os/machine.h"
@@ -261,9 +260,13 @@ int run_promotion(const ClientCommand& command, const Arguments& arguments) {
   print_error(
       "witan: warning: fencing tokens and the numbers of sequential znodes do not continue from the source, and may be "
       "lower here; see docs/operate/mirror.md#fail-over");
-  const Result<std::vector<std::string>> cautions = find_cautions(command, arguments);
+  Result<std::vector<std::string>> cautions = find_cautions(command, arguments);
   if (!cautions) return fail_mirror(command, arguments, "check the copy, which is promoted", cautions.error());
-  for (const std::string& caution : *cautions) print_error("witan: warning: " + printable(caution));
+  if (!last->knows_leases)
+    cautions->emplace_back(
+        "an earlier release or a limit has left copies of leased keys unmarked: delete the remaining locks, workers "
+        "and ephemeral znodes yourself");
+  for (const std::string& caution : *cautions) print_error("witan: warning: " + caution);
   const bool is_whole = last->has_reached(1);
   const std::string state =
       is_whole ? fmt::format("the last mirror left revision {} of the source", last->revision)
