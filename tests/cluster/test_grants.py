@@ -155,6 +155,8 @@ def test_token_loses_its_access_with_its_user(recommended):
     operator.run("witan auth user delete hr")
     assert status() == 403
     assert "all rights of root" in operator.run("witan grant hr --read /hr/ --file second.context")
+    operator.run("witan auth user delete hr && witan grant hr --revoke && witan grant hr --file third.context")
+    operator.run("witan put /other 1 --context third.context", 1)
 
 
 def test_token_of_a_grant_from_an_earlier_level_ends_with_its_user(make_recommended):
@@ -176,6 +178,17 @@ def test_grant_names_the_others_who_get_its_rights(make_recommended):
     for warning in ("the user alice has", "every caller without credentials has", "need --renew"):
         assert warning in output
     assert "warning" not in operator.run("witan grant own --sessions && witan grant own --sessions --write /own/")
+
+
+def test_large_lease_of_another_user_needs_the_right_on_each_of_its_keys(recommended):
+    root, app = recommended.operator.etcd(), recommended.grant("spans", "--write", "/s/b/", "--write", "/s/d/").etcd()
+    lease = root.call("LeaseGrant", TTL=600).ID
+    root.call("Txn", success=[{"request_put": {"key": b"/s/b/%d" % n, "lease": lease}} for n in range(100)])
+    for foreign, own in ((b"/s/a", b"/s/b/x"), (b"/s/b0", b"/s/d/x"), (b"/s/c", b"/s/d/y")):
+        root.put(foreign, lease=lease)
+        assert app.refusal("Put", key=own, lease=lease)[1] == "etcdserver: permission denied"
+        root.call("DeleteRange", key=foreign)
+        app.put(own, lease=lease)
 
 
 def test_backup_and_compaction_need_no_further_right(recommended):

@@ -161,6 +161,21 @@ def test_grants_of_one_name_in_two_datacenters_are_independent(pair):
     assert rights(two, again) == [False, False, False, False, True]
 
 
+def test_deleted_namesake_in_a_secondary_leaves_the_copied_token_alone(pair):
+    one, two = pair
+    token = one.grant("namesake", "--sessions").field("token")
+    wait_for_copy(two, token)
+    two.operator.run("witan auth role grant namesake read /a && "
+                     "witan auth user add namesake --no-password --role namesake")
+    one.members[0].stop()
+    two.operator.run("witan auth user delete namesake")
+    remaining = status(two, token, "GET", "acl/token/self")
+    mesh.start_from_page(one.members[0], PAGE, "on each member of dc1")
+    one.members[0].logs(machines.READY)
+    wait_for_link(one, two)
+    assert remaining == 200
+
+
 def test_grant_from_before_the_link_keeps_its_keys_and_is_told_the_way_to_a_token(pair):
     _, two = pair
     two.early.run("witan put /early/a 1")

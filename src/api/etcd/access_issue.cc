@@ -59,7 +59,7 @@ void commit_issue(Service& service, CallKey call, const witanpb::IssueRequest& r
   auto plan = [&service, request, hash, response](const auth::Tables& tables, auth::Change& change) -> Result<> {
     auth::User user = TRY(issued_user(service, tables, request, hash));
     response->set_credential_id(user.credential_id);
-    return_role_to_token(tables, user, change);
+    return_role_to_token(service.access().options(), tables, user, change);
     change.put.users.push_back(std::move(user));
     return {};
   };

@@ -89,14 +89,15 @@ void auth_user_change_password(Service& service, CallKey call, std::string_view 
 void auth_user_delete(Service& service, CallKey call, std::string_view message) {
   etcdserverpb::AuthUserDeleteRequest request;
   if (!service.parse(call, message, request)) return;
-  change_tables(service, call, [name = request.name()](const auth::Tables& tables, auth::Change& change) -> Result<> {
-    if (tables.settings.enabled && name == auth::kRoot) return refuse_with(Error::InvalidAuthManagement);
-    if (tables.user(name) == nullptr) return refuse_with(Error::UserNotFound);
-    change.removed_users.push_back(name);
-    if (const auth::Token* const token = token_of_grant(tables, *tables.user(name)))
-      change.removed_tokens.push_back(token->accessor);
-    return {};
-  });
+  change_tables(
+      service, call, [&service, name = request.name()](const auth::Tables& tables, auth::Change& change) -> Result<> {
+        if (tables.settings.enabled && name == auth::kRoot) return refuse_with(Error::InvalidAuthManagement);
+        if (tables.user(name) == nullptr) return refuse_with(Error::UserNotFound);
+        change.removed_users.push_back(name);
+        if (const auth::Token* const token = token_of_grant(service.access().options(), tables, *tables.user(name)))
+          change.removed_tokens.push_back(token->accessor);
+        return {};
+      });
 }
 
 void auth_user_grant_role(Service& service, CallKey call, std::string_view message) {
@@ -106,7 +107,7 @@ void auth_user_grant_role(Service& service, CallKey call, std::string_view messa
               [&service, role = request.role()](const auth::Tables& tables, auth::User& user,
                                                 auth::Change& change) -> Result<> {
                 TRY(give_role(service, tables, user, role));
-                return_role_to_token(tables, user, change);
+                return_role_to_token(service.access().options(), tables, user, change);
                 return {};
               });
 }
@@ -125,7 +126,8 @@ void auth_user_revoke_role(Service& service, CallKey call, std::string_view mess
                   "the user would keep root's rights through the token of its grant: end the grant with `witan grant "
                   "NAME --revoke`, and then grant the other rights again");
     }
-    if (const auth::Token* const token = token_of_grant(tables, user)) take_role_from_token(*token, role, change);
+    if (const auth::Token* const token = token_of_grant(service.access().options(), tables, user))
+      take_role_from_token(*token, role, change);
     std::erase(user.roles, role);
     return {};
   };

@@ -16,9 +16,12 @@ auth::Token& edit_token(const auth::Token& token, auth::Change& change) {
 
 }  // namespace
 
-const auth::Token* token_of_grant(const auth::Tables& tables, const auth::User& user) {
-  if (!user.token.empty()) return tables.token(user.token);
-  // Below feature level 12, only the description marks the token. The role tells the user from a mere namesake.
+const auth::Token* token_of_grant(const AccessOptions& options, const auth::Tables& tables, const auth::User& user) {
+  const auth::Token* const linked = user.token.empty() ? nullptr : tables.token(user.token);
+  if (options.copies_global_tokens) return linked != nullptr && linked->local ? linked : nullptr;
+  if (!user.token.empty()) return linked;
+  // Below feature level 12, only the description marks the token. The role tells the user from a mere namesake,
+  // unless an operator has taken that role from both.
   const auto token =
       std::ranges::find(tables.tokens, std::string(wire::kGrantDescription) + user.name, &auth::Token::description);
   if (token == tables.tokens.end()) return nullptr;
@@ -29,8 +32,9 @@ void take_role_from_token(const auth::Token& token, const std::string& role, aut
   if (std::ranges::count(token.roles, role) > 0) std::erase(edit_token(token, change).roles, role);
 }
 
-void return_role_to_token(const auth::Tables& tables, const auth::User& user, auth::Change& change) {
-  const auth::Token* const token = token_of_grant(tables, user);
+void return_role_to_token(const AccessOptions& options, const auth::Tables& tables, const auth::User& user,
+                          auth::Change& change) {
+  const auth::Token* const token = token_of_grant(options, tables, user);
   if (token == nullptr) return;
   // The role of a local grant is NAME@DATACENTER.
   const auto is_own = [&](const std::string& role) {
@@ -39,7 +43,8 @@ void return_role_to_token(const auth::Tables& tables, const auth::User& user, au
   const auto own = std::ranges::find_if(user.roles, is_own);
   if (own == user.roles.end() || std::ranges::count(token->roles, *own) > 0) return;
   const auth::User* const before = tables.user(user.name);
-  if (before == nullptr || std::ranges::count(before->roles, *own) > 0) return;  // an operator has edited the token
+  const bool role_is_back = before != nullptr && std::ranges::count(before->roles, *own) == 0;
+  if (!role_is_back) return;
   auth::Token& edited = edit_token(*token, change);
   edited.roles.push_back(*own);
   std::ranges::sort(edited.roles);

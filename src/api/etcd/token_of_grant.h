@@ -5,16 +5,18 @@
 #include <string>
 
 #include "core/auth/tables.h"
+#include "core/serving/access/options.h"
 
 namespace witan::api::etcd {
 
-// Null if the user has no such token.
-const auth::Token* token_of_grant(const auth::Tables& tables, const auth::User& user);
+// Null if the user has no such token, or if the token is a copy from the primary datacenter.
+const auth::Token* token_of_grant(const AccessOptions& options, const auth::Tables& tables, const auth::User& user);
 
 void take_role_from_token(const auth::Token& token, const std::string& role, auth::Change& change);
 // `user` is the record in `change`. If the user has just got the grant's own role back, gives that role to the token
 // too. Gives no other role: a global token would get a further role in all datacenters, where the same name may stand
 // for other permissions.
-void return_role_to_token(const auth::Tables& tables, const auth::User& user, auth::Change& change);
+void return_role_to_token(const AccessOptions& options, const auth::Tables& tables, const auth::User& user,
+                          auth::Change& change);
 
 }  // namespace witan::api::etcd

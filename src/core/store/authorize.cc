@@ -204,6 +204,14 @@ bool Permit::meets(const auth::Need& need) const {
 
 bool Permit::allows_keys_of(Verb verb, LeaseId lease) const {
   if (rights() == nullptr || rights()->is_root()) return true;
+  // A mirror attaches many keys to a lease that another user may have granted. One check of their whole span spares
+  // each put the walk. A trial needs the walk, because it reports each missing right.
+  constexpr size_t kManyKeys = 64;
+  const auto outer = state_.leases.outer_keys(lease, kManyKeys);
+  if (outer && missing_ == nullptr && state_.level() >= kFeatureOfGrants) {
+    const std::string end = std::string(outer->second.view()) + '\0';
+    if (allows(verb, {.begin = outer->first.view(), .end = end})) return true;
+  }
   return state_.leases.all_keys(lease,
                                 [&](std::string_view key) { return allows(verb, {.begin = key, .single = true}); });
 }

@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include <absl/container/btree_map.h>
@@ -73,6 +74,12 @@ class LeaseTable {
   // The first `limit` keys of the lease, sorted. Works for ending leases, too.
   std::vector<Blob> keys(LeaseId id, size_t limit = SIZE_MAX) const;
   bool owns_keys(LeaseId id) const { return keys_.contains(id); }
+  // The first and the last key of the lease; nullopt if it has fewer than `least` keys.
+  std::optional<std::pair<Blob, Blob>> outer_keys(LeaseId id, size_t least) const {
+    const auto found = keys_.find(id);
+    if (found == keys_.end() || found->second.size() < least) return std::nullopt;
+    return std::pair(*found->second.begin(), *found->second.rbegin());
+  }
   // True if `test` is true for all keys of the lease.
   bool all_keys(LeaseId id, const auto& test) const {
     const auto found = keys_.find(id);

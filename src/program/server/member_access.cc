@@ -57,6 +57,7 @@ Result<> MemberAccess::open(const config::Config& config, const Logger& log) {
     options_.hashing.push_back({&hashing_.emplace_back("passwords").loop(), std::make_shared<api::MatchedPasswords>()});
   }
   options_.token_uses = std::make_shared<api::TokenUses>(options_.token_ttl);
+  options_.copies_global_tokens = config.consul.options.is_secondary();
   if (access.jwt) options_.jwt = TRY(of_flag("--auth-token", read_signer(*access.jwt)));
   if (access.limits.requests_per_second != 0 || access.limits.watchers != 0 || access.limits.leases != 0 ||
       access.limits.sessions != 0) {

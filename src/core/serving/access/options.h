@@ -39,6 +39,7 @@ struct AccessOptions {
   std::shared_ptr<UserLimits> limits;       // null: none
   // Takes one line of the audit log, without its end. Must not block. Null: there is no such log.
   std::function<void(std::string line)> audit;
+  bool copies_global_tokens = false;  // from a primary datacenter, which alone may change them
 };
 
 }  // namespace witan::api

@@ -230,7 +230,7 @@ class Grant {
       return fail(Code::Invalid, "--revoke ends the whole grant, and takes no rights: see `witan auth role revoke`");
     TRY(consul_->delete_tokens());
     // A promoted datacenter has the tokens of the former primary's grants, but not their users.
-    if (!user_exists_ && !consul_->had_token()) return fail(Code::NotFound, "there is no user " + name_);
+    if (!user_exists_ && !consul_->had_token()) return revoke_rule_of_admin();
     const bool is_shared = !TRY(other_users_with_role(users)).empty();
     if (!is_shared) TRY(delete_rights());
     if (!user_exists_)
@@ -246,6 +246,15 @@ class Grant {
     return report(
         is_shared ? "deleted the user and the token; the role and the policy stay, because another user has the role"
                   : "deleted the user, the token, the role and the policy");
+  }
+
+  // The deletion of an administrator's user leaves its policy, which a later grant of that name would inherit.
+  Result<SetupReport> revoke_rule_of_admin() const {
+    const bool is_of_admin = TRY(consul_->has_rule_of_admin());
+    const bool is_held = !TRY(consul_->other_holders_of_policy()).empty();
+    if (!is_of_admin || is_held) return fail(Code::NotFound, "there is no user " + name_);
+    TRY(consul_->delete_rules());
+    return report("deleted the policy; there was no user");
   }
 
   Result<> delete_rights() const {
