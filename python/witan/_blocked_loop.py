@@ -44,7 +44,10 @@ class BlockedLoop:
         return False
 
     def _attempt_has_ended(self, loop: asyncio.AbstractEventLoop) -> bool:
-        """A function may block in a further task of asyncio. Its attempt is then unknown, so any attempt counts."""
+        """If the blocking code runs below create_task() or gather(), its attempt is unknown, so any attempt counts.
+
+        A completion also ends an attempt, but its function may have more to do.
+        """
         running = self._functions.on_loop.copy()
         blocking = running.get(asyncio.current_task(loop))
         suspects = running.values() if blocking is None else [blocking]

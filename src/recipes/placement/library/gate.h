@@ -3,7 +3,7 @@
 // A routed call that runs past its deadline may never return. A primary that waited for such a call behind a closed
 // gate would serve nothing, and keep its successor out until the transition's timeout. So the gate opens again while
 // the call hangs. That is safe, because the transition has not begun: the effect is that of an order that arrives
-// later.
+// later. Only a state with a bound opens again, because a replica that is being promoted has already claimed its slot.
 #pragma once
 
 #include <chrono>
