@@ -5,13 +5,16 @@ import library_package
 # Delays each sync while the file SLOW_DISK exists, and puts the wall clock CLOCK_AHEAD seconds ahead.
 FAULTS = """
 #define _GNU_SOURCE
+#include <errno.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 int fdatasync(int file) {
   if (getenv("SLOW_DISK") && access(getenv("SLOW_DISK"), F_OK) == 0) usleep(120000);
-  return syscall(SYS_fdatasync, file);
+  const int result = syscall(SYS_fdatasync, file);
+  if (result != 0 && errno == EBADF) abort();  // another thread has closed the file during the delay
+  return result;
 }
 int clock_gettime(clockid_t clock, struct timespec* time) {
   const int result = syscall(SYS_clock_gettime, clock, time);
