@@ -59,6 +59,16 @@ def test_backup_of_another_cluster_is_kept_once(make_recommended, tmp_path):
         assert f"was the backup of another cluster. It is kept as {tmp_path / name}.kept-" in warnings[name]
 
 
+@pytest.mark.parametrize("saver", SAVERS.values(), ids=SAVERS)
+def test_cluster_file_is_kept_but_an_empty_or_encrypted_file_is_replaced(recommended, tmp_path, saver):
+    file, secret = tmp_path / "file", (recommended.operator.folder / "cluster.secret").read_bytes()
+    for contents in (b"", bytes(range(256)), secret):
+        file.write_bytes(contents)
+        warning = recommended.operator.execute("witan", *saver, file, code=0).stderr
+        assert (f"kept as {file}.kept-text" in warning) == (contents == secret)
+    assert kept(file) == [secret]
+
+
 def test_emptied_cluster_with_its_old_id_keeps_the_backup_even_at_a_higher_revision(make_cluster, tmp_path):
     (server,) = make_cluster(1)
     file, source = tmp_path / "b.db", ("--endpoints", server.endpoint)

@@ -1,5 +1,6 @@
 #include "program/cli/cluster/new_backup.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -31,6 +32,18 @@ Result<SavedFormat> saved_format_of(env::File& file) {
   if (head.starts_with(kGzipMagic)) return SavedFormat::Consul;
   if (TRY(is_wrapped_backup(file))) return SavedFormat::WrappedWitan;
   return TRY(is_snapshot_of_etcd(file)) ? SavedFormat::Etcd : SavedFormat::NoBackup;
+}
+
+// Cluster files, contexts and keys are short texts. Other files do not count, because a job may encrypt its backup in
+// place, and would then collect kept files until the disk is full.
+Result<bool> is_short_text(env::File& file) {
+  constexpr uint64_t kLongestCredentialFile = uint64_t{1} << 20;
+  const uint64_t size = TRY(file.size());
+  if (size == 0 || size > kLongestCredentialFile) return false;
+  const std::string bytes = TRY(env::read_up_to(file, 0, size));
+  return std::ranges::all_of(bytes, [](char byte) {
+    return static_cast<unsigned char>(byte) >= ' ' || byte == '\t' || byte == '\n' || byte == '\r';
+  });
 }
 
 Result<migrate::etcd::Origin> origin_of_consul_snapshot(env::File& file) {
@@ -116,7 +129,7 @@ Result<std::string> NewBackup::keep_former(std::vector<std::string>& warnings) {
   if (opened) {
     std::unique_ptr<env::File> former = std::move(*opened);
     const SavedFormat format = TRY(saved_format_of(*former));
-    if (format == SavedFormat::NoBackup) return "";
+    if (format == SavedFormat::NoBackup) return keep_if_text(*former, warnings);
     // The pages of a database have no order, so a walk over an object would load the same ranges many times.
     if (!local_ && format != SavedFormat::Witan) former = TRY(download(*former));
     origin = TRY(origin_in(*former, format));
@@ -128,6 +141,18 @@ Result<std::string> NewBackup::keep_former(std::vector<std::string>& warnings) {
   TRY(disk_->rename(local_ ? path_ : former_part(), kept));
   warnings.push_back(fmt::format("{} {}. It is kept as {}: check that the cluster has your data before you delete it",
                                  path_, reason, kept));
+  return kept;
+}
+
+Result<std::string> NewBackup::keep_if_text(env::File& former, std::vector<std::string>& warnings) {
+  const bool is_text = TRY(is_short_text(former));
+  if (!is_text) return "";
+  if (!local_) TRY(download(former));
+  std::string kept = TRY(unused_name(path_ + ".kept-text"));
+  TRY(disk_->rename(local_ ? path_ : former_part(), kept));
+  warnings.push_back(fmt::format(
+      "{} was a text and no backup. It is kept as {}: if it has credentials or settings, give it its name back", path_,
+      kept));
   return kept;
 }
 

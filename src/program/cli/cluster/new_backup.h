@@ -2,7 +2,7 @@
 //
 // The file gets its name only when it is complete. It replaces only an earlier state of the same cluster, in the same
 // format. Any other backup stays under a new name, so that the hourly job of an emptied cluster cannot destroy the last
-// copy of the data.
+// copy of the data. A short text stays too, because other commands take the cluster file as their FILE.
 #pragma once
 
 #include <memory>
@@ -28,6 +28,8 @@ class NewBackup {
  private:
   // As publish(), but only saves the former file.
   Result<std::string> keep_former(std::vector<std::string>& warnings);
+  // The same for a former file that is no backup.
+  Result<std::string> keep_if_text(env::File& former, std::vector<std::string>& warnings);
   // Returns `wanted`, with a number if a file has that name.
   Result<std::string> unused_name(const std::string& wanted);
   // Copies an object to the temporary file former_part().
