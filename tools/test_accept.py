@@ -78,6 +78,16 @@ def test_part_during_which_the_sources_change_counts_for_neither(runs):
     assert runs.ran == ["one"]
 
 
+def test_result_of_another_run_in_the_meantime_is_kept(runs):
+    def other_run(tally):
+        runs.exit_code("two")
+        tally.add("one", True)
+
+    runs.broken["one"] = other_run
+    runs.exit_code("one")
+    assert "| one | first | passed | 0 |\n| two | first | passed | 0 |" in runs.output
+
+
 def test_damaged_record_is_replaced(runs):
     accept.RECORD.write_text('{"one": [')
     assert runs.exit_code(resume=True) == 0 and len(runs.ran) == 3
