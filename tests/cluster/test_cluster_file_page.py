@@ -71,6 +71,28 @@ def test_survivor_becomes_a_new_cluster(cluster):
 
 
 @pytest.mark.long
+@pytest.mark.soak
+def test_member_restarts_gets_a_new_disk_and_is_replaced_by_a_spare(machine_network):
+    cluster, quick = Installation(machine_network), " --replace-after 2s"
+    first, member, third = cluster.members
+    cluster.operator.run(OPERATIONS.command("can-stop").partition("&&")[0])
+    member.wipe()
+    cluster.operator.run("witan member can-stop n1", 3)
+    serve([member], OPERATIONS.command("--may-found false$") + quick)
+    machine_network.settles(cluster.members, cluster.operator)
+
+    (spare,) = add_members(machine_network, "s1")
+    cluster.members = [first, third, spare]
+    machine_network.publish([*cluster.members, member])
+    cluster.distribute("cluster.secret")
+    serve([spare], OPERATIONS.command("--spare --zone") + quick)
+    assert "spare" in cluster.operator.retry("witan status")
+    member.kill()
+    machine_network.settles(cluster.members, cluster.operator)
+    assert cluster.kept() == "yes"
+
+
+@pytest.mark.long
 def test_backup_is_restored(cluster):
     cluster.operator.run(OPERATIONS.command("witan backup"))
     assert "the file is whole" in cluster.operator.run(OPERATIONS.command("restore .* --dry-run"))

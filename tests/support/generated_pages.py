@@ -2,12 +2,13 @@
 
 import json
 import re
+import runpy
 
 import harness
 from commands import witan
 
 REFERENCE = harness.REPOSITORY / "docs" / "reference"
-FOREIGN_COMMANDS = ("check", "consul", "etcd", "proxy")  # their help exists only as text
+FOREIGN_COMMANDS = runpy.run_path(str(harness.REPOSITORY / "packaging/man_pages.py"))["FOREIGN_COMMANDS"]
 TEXT = r'(?P<help>(?:"(?:\\.|[^"\\])*"\s*)+)'
 # An env::Metric, and the short form of ZooKeeper's metrics.
 METRICS = (re.compile(r'\{\s*"(?P<name>\w+)",\s*[\w:]*(?P<kind>Counter|Gauge|Histogram),\s*' + TEXT),
