@@ -6,6 +6,7 @@ import threading
 
 import pytest
 
+import accept
 import dev
 import lint
 import project
@@ -29,6 +30,7 @@ def work_of(monkeypatch, tmp_path):
     monkeypatch.setattr(suites, "run_preset", lambda preset, name, *_: note(f"{preset} {name}"))
     monkeypatch.setattr(suites, "listed_unit_tests", lambda _: ["core/raft", "client/library/0", "simulation/sim"])
     monkeypatch.setattr(suites, "run_unit_tests", lambda preset, chosen, _: note(" ".join([preset, *chosen.tests])))
+    monkeypatch.setattr(accept, "RECORD", tmp_path / "accept.json")  # the real record would say that `code` has passed
     monkeypatch.setattr(stages, "PREPARATION_LOCK", tmp_path / "lock")
     monkeypatch.setattr(project, "build", lambda _, target, *__: target == "extras" and note(target))
     monkeypatch.setattr(lint, "run", lambda analysis: note(analysis[-1], {"format": True}))
