@@ -52,6 +52,9 @@ class Program:
     def held(self):
         """Returns a value that changes if the program loses its session or lock. None: the program has neither."""
 
+    def after_outage(self):
+        """Does what the page advises after all members were down."""
+
     def finish(self):
         """Checks the program's own failover, if it has one."""
 

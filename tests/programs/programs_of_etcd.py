@@ -9,7 +9,8 @@ import yaml
 import conda_forge
 import kube_apiserver
 import patroni_node
-from connected_program import Program, fetch
+from connected_program import PATIENCE_S, Program, fetch
+from waiting import eventually
 
 
 class Kubernetes(Program):
@@ -103,12 +104,23 @@ class PatroniPair(Program):
 
 class Etcdctl(Program):
     title = "etcdctl"
+    events = ()  # which the watch must have printed
 
     def run(self, words, code=0):
         return self.machine.run(f"{self.settings[0]}\n/usr/bin/etcdctl {words}", code)
 
     def start(self):
         self.spawn("watch", "/usr/bin/etcdctl watch --prefix /jobs/round- --rev 1", self.settings[0])
+
+    def after_outage(self):
+        """The watch ends if it reconnects before the members have found each other and elected a leader."""
+        self.run("put /jobs/round-outage over")
+        self.events += ("PUT",)
+        watch = self.processes["watch"]
+        eventually(lambda: "round-outage" in self.log("watch") or watch.poll() is not None, PATIENCE_S)
+        if watch.poll() is not None:
+            assert "watch was canceled (etcdserver: no leader)" in self.log("watch")
+            self.restart()
 
     def work(self, number):
         key = f"/jobs/round-{number}"
@@ -118,8 +130,8 @@ class Etcdctl(Program):
         assert "SUCCESS" in self.run(f"txn <<< 'value(\"{key}\") = \"new\"\n\nput {key} done --ignore-lease\n\n'")
         assert self.run(f"lock /jobs/lock /usr/bin/etcdctl get {key}").split()[-2:] == [key, "done"]
         self.run(f"lease revoke {lease}")
-        events = ["PUT", "PUT", "DELETE"] * (number + 1)
-        self.until(lambda: re.findall(r"(?m)^(?:PUT|DELETE)$", self.log("watch")) == events)
+        self.events += ("PUT", "PUT", "DELETE")
+        self.until(lambda: tuple(re.findall(r"(?m)^(?:PUT|DELETE)$", self.log("watch"))) == self.events)
         assert len(json.loads(self.run("member list -w json"))["members"]) == len(self.members)
         assert json.loads(self.run("endpoint status -w json"))[0]["Status"]["leader"]
         assert "is healthy" in self.run("endpoint health")

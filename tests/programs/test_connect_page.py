@@ -69,6 +69,7 @@ class Operations:
             member.move(number)
         self.cluster.publish()
         self.cluster.start()
+        self.program.after_outage()
         self.work("the move")
         # Java's DNS cache may outlast a session, so the program may still be about to lose and regain what it holds.
         self.program.until(lambda: [self.keeps(self.program.held())], ignoring=(AssertionError,))
