@@ -25,10 +25,16 @@ def fork(work):
         traceback.print_exc()
         os._exit(1)
 
+def pidfd_open(child):
+    'The Pythons of conda-forge lack os.pidfd_open(). The call has the number 434 on amd64 and on arm64.'
+    descriptor = ctypes.PyDLL(None).syscall(434, child, 0)
+    assert descriptor >= 0
+    return descriptor
+
 def join(children, seconds=60):
     end = time.monotonic() + seconds
     for child in children:
-        if not select.select([descriptor := os.pidfd_open(child)], [], [], max(end - time.monotonic(), 0))[0]:
+        if not select.select([descriptor := pidfd_open(child)], [], [], max(end - time.monotonic(), 0))[0]:
             os.kill(child, signal.SIGKILL)
         os.close(descriptor)
     codes = [os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) for child in children]
