@@ -319,6 +319,12 @@ def test_web_identity_is_exchanged_again_when_its_credentials_expire(run, store,
     assert [(one["RoleArn"], one["WebIdentityToken"]) for one in forms] == [("arn:a/b", "first"), ("arn:a/b", "second")]
 
 
+def test_text_stays_in_the_bucket(run, store):
+    store.call("PUT", "/backups/text/secret", "-d", "a key")
+    assert json.loads(run("backup", "s3://backups/text/secret", "--json"))["kept"].endswith("/secret.kept-text")
+    assert store.call("GET", "/backups/text/secret.kept-text") == "a key"
+
+
 def test_backup_of_another_cluster_stays_in_the_bucket(run, store, make_cluster):
     url, other = "s3://backups/two/b.db", ("--endpoints", make_cluster(1).endpoints)
     run("put", "colour", "blue")
