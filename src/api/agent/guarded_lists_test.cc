@@ -16,13 +16,13 @@ struct AgentGuard : ::testing::Test, testing::TestAgent {
     options.guarded_services = {"We*"};
     options.guard.limit = seconds(60);
     CHECK(start().has_value());
-    for (const int port : {1, 2, 3}) add("web", port);
+    for (const int number : {1, 2, 3}) add("web", number);
   }
   // The check expires with expire_leases().
-  void add(std::string_view service, int port, std::string_view tag = "t") {
+  void add(std::string_view service, int number, std::string_view tag = "t") {
     const std::string body = fmt::format(R"({{"Name":"{0}","ID":"i{1}","Port":{1},"Tags":["{2}"],)"
                                          R"("Check":{{"TTL":"24h","Status":"passing"}}}})",
-                                         service, port, tag);
+                                         service, number, tag);
     CHECK(call_member("PUT agent/service/register", body).status == 200);
   }
   void expire() {
@@ -77,7 +77,7 @@ TEST_F(AgentGuard, FailureAfterAnExpiryActsAtOnce) {
 
 TEST_F(AgentGuard, ChangedTagsAndFailedChecksActAtOnce) {
   ASSERT_EQ(rows_of(call("GET health/service/web?passing&tag=t")), 3);
-  for (const int port : {1, 2}) add("web", port, "other");
+  for (const int number : {1, 2}) add("web", number, "other");
   call_member("PUT agent/check/fail/service:i3");
   EXPECT_EQ(rows_of(call("GET health/service/web?passing&tag=t")), 0);
 }

@@ -324,8 +324,8 @@ void Connection::on_message(wire::StreamId stream, std::string_view message) {
   if (reads_many(*method, message)) return begin_or_wait(stream, message);
   call.request_bytes = message.size();
   unanswered_ += message.size();
-  const UnaryHandler handler = call.inquires_members ? cluster_member_inquiry : method->unary;
-  handler(service_, CallKey{id_, stream}, message);
+  const UnaryHandler serve = call.inquires_members ? cluster_member_inquiry : method->unary;
+  serve(service_, CallKey{id_, stream}, message);
 }
 
 // Each paused stream keeps its first window. These windows must not take the memory that their messages wait for.

@@ -3,8 +3,9 @@
 
 #include <cstdint>
 
-#include "api/consul/context.h"
+#include "api/consul/reply.h"
 #include "foundation/wire/json.h"
+#include "services/discovery/live_view.h"
 
 namespace witan::api::consul {
 
