@@ -17,6 +17,7 @@ from project import ROOT, Failed, say
 
 RELEASES = json.loads((ROOT / "tests/released/levels.json").read_text())
 RECORD = ROOT / "build" / "accept.json"
+COMMIT_DIGITS = 8
 
 # The marks of the black-box tests of each part.
 MARKS = {
@@ -133,8 +134,10 @@ def tally_of(part: str, name: str | None) -> suites.Tally:
 
 def present_commit() -> str:
     git = ("git", "-c", "safe.directory=*")
-    modified = ", modified" if project.output_of(*git, "status", "--porcelain") else ""
-    return project.output_of(*git, "rev-parse", "--short=8", "HEAD").strip() + modified
+    commit = project.output_of(*git, "rev-list", "--ignore-missing", "--max-count=1", "HEAD")[:COMMIT_DIGITS]
+    if not commit:
+        return "no commit"
+    return commit + (", modified" if project.output_of(*git, "status", "--porcelain") else "")
 
 
 def run_and_record(part: str, record: Record) -> suites.Tally:

@@ -1,8 +1,11 @@
 """./dev accept goes on after a failed part, records the results, and resumes."""
 
 import argparse
+import subprocess
+from functools import partial
 
 import accept
+import project
 import pytest
 import suites
 from project import Failed
@@ -91,3 +94,11 @@ def test_result_of_another_run_in_the_meantime_is_kept(runs):
 def test_damaged_record_is_replaced(runs):
     accept.RECORD.write_text('{"one": [')
     assert runs.exit_code(resume=True) == 0 and len(runs.ran) == 3
+
+
+def test_tree_without_a_commit_gets_a_record(monkeypatch, tmp_path):
+    """Such as the copy that the part debian13 tests, or unpacked sources after `git init`."""
+    subprocess.run(["git", "init", "-q", tmp_path], check=True)
+    (tmp_path / "README.md").write_text("text")
+    monkeypatch.setattr(project, "output_of", partial(project.output_of, folder=tmp_path))
+    assert accept.present_commit() == "no commit"
