@@ -85,6 +85,31 @@ def test_losses_are_logged_heard_and_raised_on_request(client, witan_server, cap
     assert heard.get(timeout=30) == "late"
 
 
+@pytest.fixture
+def slow_log(caplog):
+    """A listener that starts before a line is logged has time to look at the log without that line."""
+    caplog.handler.addFilter(delay := lambda _: time.sleep(0.5) or True)
+    yield caplog
+    caplog.handler.removeFilter(delay)
+
+
+def test_a_loss_is_in_the_log_before_a_listener_can_end_the_program(client, slow_log):
+    logs = queue.Queue()
+    with client.session(3).lock("/l") as lock:
+        lock.on_loss(lambda: logs.put(slow_log.text))
+        client.delete(lock.key)
+        assert f"{lock.key!r} is lost" in logs.get(timeout=30)
+
+
+def test_the_end_of_a_runner_is_in_the_log_before_a_listener_can_end_the_program(client, slow_log):
+    tasks, logs = client.queue("/q"), queue.Queue()
+    with pytest.raises(witan.InvalidError), tasks.worker(rule=lambda task, workers: 7)(print) as worker:
+        worker.on_end(lambda _: logs.put(slow_log.text))
+        tasks.submit()
+        seen = logs.get(timeout=60)
+    assert "the worker of '/q' has ended" in seen
+
+
 def test_the_deletion_of_a_lock_reaches_a_listener_on_its_loop(own):
     async def run():
         lost = asyncio.Event()

@@ -54,15 +54,17 @@ class Once:
         self._listeners.append(listener)
         self._notify()
 
-    def happen(self, *arguments: object) -> bool:
-        """Returns whether this is the first time."""
+    def happen(self, *arguments: object, write_log: Callable[[], None]) -> None:
+        """Does nothing after the first time. The log comes before the listeners, because one may end the process."""
         try:
             self._chances.pop()
         except IndexError:
-            return False
-        self._arguments = arguments
-        self._notify()
-        return True
+            return
+        try:
+            write_log()
+        finally:
+            self._arguments = arguments
+            self._notify()
 
     def _notify(self) -> None:
         with contextlib.suppress(IndexError):

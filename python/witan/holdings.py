@@ -106,12 +106,10 @@ class Holding(Handle[Mode]):
     def _check_for_loss(self) -> None:
         """Reads `_expects_end` last, because another thread sets that flag before it releases."""
         if self._may_hold and self.remaining == 0 and not self._expects_end and not self._is_inherited:
-            self._report_loss()
+            self._loss.happen(write_log=self._log_loss)
 
-    def _report_loss(self) -> None:
-        is_first = self._loss.happen()
-        if is_first:
-            log.warning("%r is lost, because its lease has ended or its key was deleted", self.key)
+    def _log_loss(self) -> None:
+        log.warning("%r is lost, because its lease has ended or its key was deleted", self.key)
 
     async def _finish(self, has_failed: bool) -> None:
         self._check_for_loss()

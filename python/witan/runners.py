@@ -158,8 +158,10 @@ class Runner(Handle[Mode]):
     def _report_end(self) -> None:
         self._watch = None
         error = self._error()
-        is_first = self._end.happen(error)
-        if is_first and error is not None and self._is_in_block:
+        self._end.happen(error, write_log=lambda: self._log_end(error))
+
+    def _log_end(self, error: errors.Error | None) -> None:
+        if error is not None and self._is_in_block:
             log.error("%s has ended: %s", self._name, error)
 
     async def _has_ended(self, timeout: Duration | None) -> bool:
