@@ -11,7 +11,7 @@ import shutil
 import signal
 import time
 
-from year_operator import await_cause, later_logs, renew
+from year_operator import await_cause, later_logs, renew, replace_older_credentials
 from year_site import PATIENCE_S, QUOTA_MIB, function_call
 
 import releases
@@ -113,6 +113,8 @@ def restore(site, rng):
         member.wipe()
     site.taken_back.append((begun, time.monotonic()))
     site.cluster.start(f"--restore-from {file} {HOLD}")
+    # The event beside this one may wait for a reaction of the programs, which they cannot show without a login.
+    replace_older_credentials(site)
 
 
 def lose_majority(site, rng):

@@ -58,8 +58,8 @@ def give_up_lost_disk(site, placement, partitions):
         site.operator.run(advice[1])
 
 
-def follow_up_restore(site):
-    """The steps after a restore or a recovery."""
+def replace_older_credentials(site):
+    """Renews the grants whose renewal the last restore or recovery has taken back."""
     for grant in sorted({each["grant"] for each in site.renewals if is_taken_back(each, site.taken_back[-1:])}):
         # A renewal beside a recovery may have reached the survivor.
         holder = site.context_holders[grant][0]
@@ -71,6 +71,10 @@ def follow_up_restore(site):
             renew(site, grant)
             site.hand_out(grant)
 
+
+def follow_up_restore(site):
+    """The steps after a round with a restore or a recovery."""
+    replace_older_credentials(site)
     assert site.mirror.process.wait(PATIENCE_S) == 1
     await_cause(site, "The source of a mirror was restored", lambda: site.mirror.log().splitlines()[-1])
     site.front.retry(f"{MIRROR} --overwrite --once")

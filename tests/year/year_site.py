@@ -142,8 +142,8 @@ class Site:
         self._add(self.edge, "agent", "witan agent --context edge.context --consul-definitions files.hcl")
         self._add(self.edge, "register", "witan register web --port 8080 --probe tcp --interval 3s --keep-trying -- "
                                          f"{PYTHON} -m http.server 8080 --directory public")
-        self._add(self.edge, "proxy", "witan proxy -service db -listen :8443 -service-addr 127.0.0.1:8080 -register",
-                  self._through_agent(self.edge, "db"))
+        self._add(self.edge, "proxy", "witan proxy -service db -listen :8443 -service-addr 127.0.0.1:8080 -register "
+                                      "-keep-trying", self._through_agent(self.edge, "db"))
         self.mirror = self._add(self.front, "mirror", f"{MIRROR} --keep-trying")
 
     def _install_application(self, host):
@@ -159,7 +159,7 @@ class Site:
             "join": f"witan placement join /shop/slots --id {name} --keep-trying -- true",
             "observe": "witan elect /shop/speaker --observe --keep-trying",
             "agent": f"witan agent --context {name}.context --guard-services files",
-            "proxy": "witan proxy -service client -upstream db:9191",
+            "proxy": "witan proxy -service client -upstream db:9191 -keep-trying",
         }.items():
             self._add(host, program, line, python)
         self._add(host, "foreign", f"{PYTHON} {PROGRAMS}/foreign.py", self._through_agent(host, "legacy"))
