@@ -23,8 +23,10 @@ pytestmark = [pytest.mark.accept, pytest.mark.packaged]
 MODULES = sorted(str(file.parent.relative_to(harness.REPOSITORY / "src")) for group in ("foundation", "core")
                  for file in (harness.REPOSITORY / "src" / group).rglob("CMakeLists.txt")
                  if "witan_module(" in file.read_text() and " TESTS " in file.read_text())
-# qemu-user cuts off the answer to TCP_INFO, refuses PR_SET_CHILD_SUBREAPER, and cannot execute the test's own program.
-NEED_A_KERNEL = "NetworkTest.WritesOfOneTurnAreSentInOneSegment:ProcessTree.*:Descendants.*:Job.*"
+# qemu-user cuts off the answers to TCP_INFO and SO_MEMINFO, refuses PR_SET_CHILD_SUBREAPER, and cannot execute the
+# test's own program. Without SO_MEMINFO, the records of TLS are smaller than a test expects.
+NEED_A_KERNEL = ("NetworkTest.WritesOfOneTurnAreSentInOneSegment:TlsNetworkTest.ConnectionMayBeDestroyedInsideOnBytes:"
+                 "ProcessTree.*:Descendants.*:Job.*")
 FIRST_PROGRAM = """#!/bin/busybox sh
 export PATH=/bin:/usr/bin
 busybox mkdir -p /proc /sys /tmp
