@@ -163,6 +163,14 @@ def test_checksums_and_the_sbom_cover_the_files(tmp_path):
     assert [name for name in names if not list((documents / "licenses" / name).iterdir())] == []
 
 
+def test_archive_has_the_site_of_the_manual_and_the_man_pages(tmp_path):
+    shared = release_files.unpack_archive("amd64", tmp_path) / "share"
+    site = shared / "doc/witan/manual"
+    assert (site / "index.html").is_file() and (site / "docs/operate/production.html").is_file()
+    assert list(site.glob("searchindex*.js"))
+    assert (shared / "man/man1/witan.1").is_file()
+
+
 def test_image_is_small_and_has_no_other_program(tmp_path):
     assert release_files.find("*-amd64.oci.tar").stat().st_size <= 25_000_000
     root = release_files.unpack_image("amd64", tmp_path)
