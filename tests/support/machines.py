@@ -23,6 +23,8 @@ open_networks = []
 class Machine(Host):
     """Runs lines of a shell in its own folder, which is also its HOME."""
 
+    launcher = ""  # a program that start() puts before its line
+
     def __init__(self, network, name):
         self.network, self.name, self.address, self.process = network, name, None, None
         self.site = Site(None)
@@ -75,7 +77,7 @@ class Machine(Host):
 
     def start(self, line):
         """Starts the one background program of this machine, with a new log."""
-        self.process = self.spawn(line, "log")
+        self.process = self.spawn(f"{self.launcher} {line}", "log")
 
     def spawn(self, line, log_name):
         """Starts a further background program, and returns its process."""
