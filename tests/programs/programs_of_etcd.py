@@ -133,6 +133,7 @@ class Etcdctl(Program):
         self.events += ("PUT", "PUT", "DELETE")
         self.until(lambda: tuple(re.findall(r"(?m)^(?:PUT|DELETE)$", self.log("watch"))) == self.events)
         assert len(json.loads(self.run("member list -w json"))["members"]) == len(self.members)
-        assert json.loads(self.run("endpoint status -w json"))[0]["Status"]["leader"]
-        assert "is healthy" in self.run("endpoint health")
+        # These two commands ask each endpoint, and fail for a member that is down.
+        assert json.loads(self.run("endpoint status -w json", None).splitlines()[-1])[0]["Status"]["leader"]
+        assert "is healthy" in self.run("endpoint health", None)
         assert "permission denied" in self.run("put /other value", 1)

@@ -68,6 +68,7 @@ class Operations:
         for number, member in enumerate(self.members, 101):
             member.move(number)
         self.cluster.publish()
+        self.cluster.publish_own_names()
         self.cluster.start()
         self.program.after_outage()
         self.work("the move")
@@ -106,6 +107,7 @@ def test_each_section_of_the_page_has_a_test_and_a_row_of_known_actions():
 def test_program_works_through_failovers_a_move_and_a_new_authority(kind, stack):
     network = stack.enter_context(machines.network_in(new_directory(stack)))
     cluster = Recommended(network, 3)
+    cluster.publish_own_names()
     program = kind(cluster)
     stack.callback(program.print_logs)
     program.install()

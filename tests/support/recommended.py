@@ -180,6 +180,11 @@ class Recommended:
     def publish(self):
         self.network.publish(self.members, self.seed)
 
+    def publish_own_names(self):
+        """Adds each member's host name to DNS."""
+        for member in self.members:
+            self.network.publish([member], member.name)
+
     def start(self, flags=""):
         """Starts all members, and waits until they serve. `flags` hold for this start only."""
         for member in self.members:

@@ -24,6 +24,7 @@ class ServerConnection final : private env::ConnectionHandler {
     if (!connected) return end(connected.error().message);
     socket_ = std::move(*connected);
     reply_.remote = socket_->peer().remote;
+    reply_.certified_names = socket_->peer().identities;
     reply_.sent = loop_.wall();
     reply_.received.resize(requests_.size());
     for (const ServerRequest& request : requests_) {

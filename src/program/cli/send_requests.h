@@ -25,11 +25,12 @@ struct ServerRequest {
 
 // The answers of one server. Times are those of this machine's clock.
 struct ServerReply {
-  std::string error;                      // the reason if an answer is missing or incomplete; empty after success
-  std::vector<wire::GrpcAnswer> answers;  // one for each request, complete if `closed`; none without a connection
-  WallTime sent;                          // when the requests were sent
-  std::vector<WallTime> received;         // when each answer was complete
-  std::string remote;                     // the IP address and port that took the connection
+  std::string error;                         // the reason if an answer is missing or incomplete; empty after success
+  std::vector<wire::GrpcAnswer> answers;     // one for each request, complete if `closed`; none without a connection
+  WallTime sent;                             // when the requests were sent
+  std::vector<WallTime> received;            // when each answer was complete
+  std::string remote;                        // the IP address and port that took the connection
+  std::vector<std::string> certified_names;  // in the verified certificate of the server
 };
 
 // The network and the clock of a command that blocks. Tests implement the interface on virtual time.

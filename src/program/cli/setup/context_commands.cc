@@ -13,6 +13,7 @@
 #include "foundation/wire/json_object.h"
 #include "program/cli/access/password_input.h"
 #include "program/cli/setup/context_exports.h"
+#include "program/cli/setup/member_lists.h"
 #include "program/cli/setup/setup_report.h"
 #include "program/cli/status.h"
 
@@ -112,12 +113,16 @@ Result<SetupReport> show_context(const os::Contexts& contexts, const Arguments& 
   std::string name = arguments.text("NAME");
   if (name.empty()) name = TRY(contexts.selected());
   if (name.empty()) return fail(Code::NotFound, "no context is selected: see `witan context list`");
-  const os::Context context = TRY(contexts.read(name));
+  os::Context context = TRY(contexts.read(name));
   constexpr std::string_view kForms[] = {"--env", "--java", "--jaas"};
   if (std::ranges::count_if(kForms, [&](std::string_view flag) { return arguments.has(flag); }) > 1)
     return fail(Code::Invalid, "--env, --java and --jaas each print a file of its own: name only one");
+  const bool lists_members = arguments.has("--members");
+  if (lists_members && arguments.has("--jaas"))
+    return fail(Code::Invalid, "a JAAS file has no addresses: use --members with --java");
+  if (lists_members) context = TRY(with_member_lists(context));
   if (arguments.has("--env")) return export_variables(context);
-  if (arguments.has("--java")) return export_java_properties(context);
+  if (arguments.has("--java")) return export_java_properties(context, lists_members);
   if (arguments.has("--jaas")) return export_jaas_file(context);
   std::string text;
   wire::JsonObject json;
@@ -166,8 +171,9 @@ CommandFamily context_commands() {
             .run = run_on_files<list_contexts>},
            {.name = "show",
             .summary = "Print a context without its secrets",
-            .help = "  witan context show\n  eval \"$(witan context show shop.context --env)\"\n",
+            .help = "  witan context show\n  eval \"$(witan context show shop.context --env --members)\"\n",
             .parameters = {{"NAME", Kind::Name, "a name or a file (default: the selected context)"},
+                           {"--members", Kind::Switch, "ask the cluster, and list each member in the addresses"},
                            {"--env", Kind::Switch, "print variables for etcdctl and consul, with the secrets"},
                            {"--java", Kind::Switch, "print the properties of ZooKeeper's Java client"},
                            {"--jaas", Kind::Switch, "print the JAAS file of that client, with the password"}},

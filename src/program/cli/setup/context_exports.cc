@@ -73,8 +73,12 @@ Result<SetupReport> export_variables(const os::Context& context) {
   return SetupReport{text, json_of_settings(variables)};
 }
 
-Result<SetupReport> export_java_properties(const os::Context& context) {
-  const ExportedSettings properties = TRY(properties_of_context(context));
+Result<SetupReport> export_java_properties(const os::Context& context, bool with_servers) {
+  ExportedSettings properties = TRY(properties_of_context(context));
+  const std::string servers = context.text.get("zookeeper");
+  if (with_servers && servers.empty())
+    return fail(Code::Refused, "this context has no port for ZooKeeper's clients: add the field zookeeper to its file");
+  if (with_servers) properties.emplace_back("zookeeper.connect", servers);
   std::string text;
   for (const auto& [name, value] : properties)
     text += fmt::format("{}={}\n", name, absl::StrReplaceAll(value, {{"\\", "\\\\"}, {"\n", "\\n"}, {"\r", "\\r"}}));

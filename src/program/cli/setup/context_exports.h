@@ -10,8 +10,8 @@ namespace witan::cli {
 
 // Lines for a shell, with the variables of etcdctl and consul.
 Result<SetupReport> export_variables(const os::Context& context);
-// The properties of ZooKeeper's Java client for TLS.
-Result<SetupReport> export_java_properties(const os::Context& context);
+// The properties of ZooKeeper's Java client for TLS. `with_servers` adds the connection string, under Kafka's name.
+Result<SetupReport> export_java_properties(const os::Context& context, bool with_servers);
 // The JAAS file with which that client logs in by SASL.
 Result<SetupReport> export_jaas_file(const os::Context& context);
 
