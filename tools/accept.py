@@ -46,7 +46,7 @@ ACCESS_THREADS = "7"  # the default on eight cores
 
 YEARS = 10
 YEARS_AT_ONCE = 4  # a year mostly waits for TTLs
-RELEASE_BEFORE_YEAR = "2863532"
+RELEASE_BEFORE_YEAR = "b60b2c2"
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

@@ -14,6 +14,7 @@ from released_installation import PARTS
 @pytest.mark.parametrize("version, program", [
     ("0.3.0", "released_python.py"),
     ("0.4.0", "released_python_0_4.py"),
+    ("0.5.0", "released_python_0_5.py"),
 ])
 def test_released_python_program_passes(tmp_path, version, program):
     """Together, the programs use each public class and function."""

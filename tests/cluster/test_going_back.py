@@ -1,4 +1,4 @@
-"""Follows "Go back" of docs/operate/upgrade.md on the recommended cluster, from this program to the last release."""
+"""Follows "Go back" of docs/operate/upgrade.md on the recommended cluster, from this program to the last releases."""
 
 import pathlib
 
@@ -12,15 +12,14 @@ from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.released]
 
-RELEASE = "2863532"
-RELEASED_LEVEL = releases.LEVELS[RELEASE]
 
-
-def test_cluster_goes_back_with_its_data_before_the_level_rises_and_by_a_restore_afterwards(machine_network):
+@pytest.mark.parametrize("release", ["2863532", "b60b2c2"])
+def test_cluster_goes_back_with_its_data_before_the_level_rises_and_by_a_restore_afterwards(machine_network, release):
+    released_level = releases.LEVELS[release]
     cluster = Recommended(machine_network, 3, start=False)
     operator, first = cluster.operator, cluster.members[0]
     new = operator.variables["PATH"]
-    old = f"{pathlib.Path(releases.program(RELEASE)).parent}:{new}"
+    old = f"{pathlib.Path(releases.program(release)).parent}:{new}"
 
     def install(path):
         for machine in (operator, *cluster.members):
@@ -41,17 +40,20 @@ def test_cluster_goes_back_with_its_data_before_the_level_rises_and_by_a_restore
     app.witan("put", "/app/colour", "before the upgrade")
     operator.witan("backup", "backup.db")
 
-    roll(new, f"--max-feature-level {RELEASED_LEVEL}")
+    roll(new, f"--max-feature-level {released_level}")
     app.witan("put", "/app/colour", "at the old level")
     roll(old)
-    assert has_level(RELEASED_LEVEL) and app.witan("get", "/app/colour") == "at the old level"
+    assert has_level(released_level) and app.witan("get", "/app/colour") == "at the old level"
 
     roll(new)
     eventually(lambda: has_level(releases.NEWEST_LEVEL), 60)
     install(old)
     first.stop()
     first.serve()
-    assert first.process.wait(60) == 1 and "a newer version" in first.log()
+    if released_level < releases.NEWEST_LEVEL:
+        assert first.process.wait(60) == 1 and "a newer version" in first.log()
+    else:
+        cluster.settles()
 
     for member in cluster.members:
         member.wipe()
@@ -61,5 +63,5 @@ def test_cluster_goes_back_with_its_data_before_the_level_rises_and_by_a_restore
     for member in cluster.members:
         member.logs(READY)
     cluster.settles()
-    assert has_level(RELEASED_LEVEL) and app.witan("get", "/app/colour") == "before the upgrade"
+    assert has_level(released_level) and app.witan("get", "/app/colour") == "before the upgrade"
     app.witan("put", "/app/colour", "back")

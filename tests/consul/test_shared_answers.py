@@ -17,7 +17,7 @@ from recommended import ETCD_PORT, Recommended
 from waiting import eventually
 
 INSTANCES = 120
-RELEASE = "2863532"
+RELEASES = ("2863532", "b60b2c2")
 RULES = 'service_prefix "" {{ policy = "read" }}\nnode_prefix "{}" {{ policy = "read" }}'
 
 
@@ -147,7 +147,7 @@ def test_callers_of_one_agent_see_only_what_their_tokens_allow(shop):
     check_callers_of_one_agent(shop)
 
 
-@pytest.mark.parametrize("release", releases.in_upgrade_run(RELEASE))
+@pytest.mark.parametrize("release", releases.in_upgrade_run(*RELEASES))
 @pytest.mark.parametrize("released", ["agent", "member"])
 def test_large_answers_pass_between_releases(tmp_path, release, released):
     with machines.network_in(tmp_path) as network:

@@ -13,7 +13,7 @@ import releases
 from library_package import run
 
 RELEASED = library_package.TESTS / "released"
-WITH_RECIPES = ("d5b3b0e", "edab25c", "2863532")  # the releases with a folder of headers, symbols and keys
+WITH_RECIPES = ("d5b3b0e", "edab25c", "2863532", "b60b2c2")  # the releases with a folder of headers, symbols and keys
 
 
 @pytest.mark.parametrize("headers, standard", [
@@ -63,6 +63,12 @@ def test_released_program_with_contexts_and_policies_passes(make_consul, tmp_pat
     run(program, make_consul().endpoints, cwd=tmp_path)
 
 
+@pytest.mark.parametrize("headers", [*harness.in_long_run("b60b2c2"), *releases.in_upgrade_run("new")])
+def test_released_program_that_keeps_trying_and_outlasts_hangs_passes(make_cluster, tmp_path, headers):
+    _, program = compiled(tmp_path, headers, "released_0_5.cc")
+    run(program, make_cluster()[0].endpoint, cwd=tmp_path, env=os.environ | {"WITAN_BIN": harness.require_witan()})
+
+
 @pytest.mark.long
 def test_released_classes_keep_their_layout():
     present = released_library.layouts(harness.REPOSITORY / "include")
@@ -72,7 +78,8 @@ def test_released_classes_keep_their_layout():
         assert {name: present.get(name) for name in released} == released, release
 
 
-@pytest.mark.parametrize("version, found", [("0.1", 1), ("0.2", 1), ("0.3", 1), ("0.4", 1), ("0.1.0", 1), ("0.999", 0)])
+@pytest.mark.parametrize(
+    "version, found", [("0.1", 1), ("0.2", 1), ("0.3", 1), ("0.4", 1), ("0.5", 1), ("0.1.0", 1), ("0.999", 0)])
 def test_find_package_accepts_released_versions(tmp_path, version, found):
     library_package.install(tmp_path / "prefix")
     (tmp_path / "CMakeLists.txt").write_text(f"""

@@ -3,6 +3,7 @@
 from replay import varint
 
 NAMES = [b"a", b"b", b"c"]
+CREDENTIALS = [b"x", b"y"]
 RANGES = [(b"/", b"0"), (b"/a", b"/b"), (b"/a/b", b""), (b"/e", b"\0"), (b"k", b"")]
 
 
@@ -32,6 +33,9 @@ class Access:
         is_trial = self.level >= 7 and rng.randrange(6) == 0
         settings = message(not is_trial and rng.randrange(4) > 0, rng.randrange(2), 0, b"secret", b"", is_trial)
         user = message(name, b"", self.some_names() or [b"root"], created, created)
+        if self.level >= 12 and rng.randrange(2):
+            roles = self.some_names() + sorted(rng.sample([b"witan:backup", b"witan:compact"], rng.randrange(3)))
+            user = message(name, b"", roles, created, created, bytes(16), rng.choice(CREDENTIALS), rng.choice(NAMES))
         grants = [message(*keys, rng.randrange(3)) for keys in sorted(rng.sample(RANGES, 3))]
         role = message(rng.choice([*NAMES, b"anonymous"]), b"", b"", grants, message(self.some_names()))
         rules = [message(resource, rng.choice(NAMES), rng.randrange(2), rng.randrange(4)) for resource in range(1, 5)]
@@ -55,6 +59,8 @@ class Access:
         """The same command, sent by a client."""
         rng, name = self.rng, self.rng.choice(NAMES)
         subjects = rng.choice([[], [b"user:0:" + name], [b"user:%d:%s" % (self.revision, name)], [b"token:" + name]])
+        if self.level >= 12 and rng.randrange(5) == 0:
+            subjects = [b"user:1#%s:%s" % (rng.choice(CREDENTIALS), name)]  # proven by an issued certificate
         command = command | {"origin_member": 1, "principals": command.get("principals", [])[:1] + subjects}
         if self.level >= 7:
             command["remote"] = b"127.0.0.1:%d" % rng.randint(1, 3)

@@ -27,7 +27,7 @@ import releases
 from recommended import Recommended
 from waiting import eventually
 
-RELEASE = "2863532"
+RELEASE = "b60b2c2"
 PROGRAMS = pathlib.Path(__file__).parent / "programs"
 PYTHON = f"{sys.executable} -B"
 QUOTA_MIB = 16

@@ -1,0 +1,35 @@
+// Troubles: the failures that a client keeps retrying in the background, for the log of a program.
+//
+//   const auto troubles = witan::watch_troubles(client, [](const witan::Error& error) { warn(error.message); });
+#pragma once
+
+#include <functional>
+
+#include "witan/client.h"
+#include "witan/export.h"
+#include "witan/result.h"
+
+namespace witan {
+
+// Calls `on_trouble` while the client or any object of the client fails again and again:
+//   Invalid      the password or a certificate is rejected
+//   Refused      a right is missing
+//   Exhausted    a session gets no lease because of a quota or a limit, or a quota has refused writes for 10 s
+//   Io           the cache file of a Config cannot be written, or that of a Service cannot be used
+//   NotFound     the guard of a Service has begun to keep instances; reported at once
+//   Timeout      the handler of a task hangs beyond its timeout; reported once for each handler
+//   Unavailable  no member has served a request for 10 s, or TLS keeps a lease from being renewed
+// A refusal is reported when it has recurred for 2 s, and at once if it hits the renewal of a lease. Refusals and
+// outages are each reported at most once a minute. A client with wrong addresses or options reports its error once.
+[[nodiscard]] WITAN_API Watch watch_troubles(const Client& client, std::function<void(const Error&)> on_trouble);
+
+// Lets the long-lived objects of the client wait, instead of ending with an error, while a right is missing, the
+// credentials are rejected or a quota is full. Call it before the objects are created, and log their reasons with
+// watch_troubles(). Single calls still fail, and a lost lock stays lost.
+WITAN_API void keep_trying(const Client& client);
+
+// Whether long-lived objects wait after this error if the client keeps trying. For the errors of calls that only report
+// the state of such an object, such as Registration::confirm(). False for wrong arguments, and for an unusable client.
+WITAN_API bool may_pass(const Client& client, const Error& error);
+
+}  // namespace witan
