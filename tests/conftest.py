@@ -185,7 +185,7 @@ def shop(recommended):
     return recommended.grant("shop", "--write", "/shop/")
 
 
-@pytest.fixture(params=["shop", pytest.param("reference", marks=pytest.mark.long)])
+@pytest.fixture(params=["shop", *harness.in_variants_run("reference")])
 def recipe_host(request):
     """Runs a test of a recipe as `shop`, and again on etcd."""
     found = request.getfixturevalue(request.param)

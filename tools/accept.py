@@ -23,7 +23,8 @@ COMMIT_DIGITS = 8
 MARKS = {
     "upgrade": "accept and released",
     "install": "accept and not released and not agent and not etcd and not moving and not programs and not packaged"
-               " and not stores and not year",
+               " and not stores and not year and not variants",
+    "variants": "accept and variants",
     "agent": "accept and agent",
     "etcd": "accept and etcd",
     "moving": "accept and moving and not released",
@@ -116,7 +117,7 @@ def run_part(part: str, name: str | None, tally: suites.Tally) -> None:
         if part == "upgrade":
             for commit in [name] if name and name in RELEASES else RELEASES:
                 build_release(commit)
-        suites.run_pytest("tests", tally, name=name, marked=MARKS[part])
+        suites.run_pytest("tests", tally, name=name, marked=MARKS[part], at_once=3 if part == "variants" else 1)
 
 
 def tally_of(part: str, name: str | None) -> suites.Tally:

@@ -35,7 +35,8 @@ examples:
   ./dev test --all                everything: lint, sanitizers, fuzzers, deliberate bugs, long tests
   ./dev test --ci                 the part of --all that CI runs
   ./dev accept --resume           all long checks that have not passed on these files yet
-  ./dev accept code               the rest of --all: the analyser, g++, more worlds, deliberate bugs
+  ./dev accept code               the rest of --all: the analyser, g++, ThreadSanitizer, more worlds, deliberate bugs
+  ./dev accept variants           further seeds and variants of the tests of CI, such as all recipes on etcd
   ./dev accept upgrade            build the releases, then upgrade and roll back their clusters under load
   ./dev accept agent              Patroni behind client agents while members are killed; more seeds against Consul
   ./dev accept moving             logins through a real KDC, and a job of Nomad with its workload identity
@@ -146,7 +147,7 @@ def parser():
     made = command("test", stages.command, "build and run unit tests, a short simulation and short black-box tests")
     made.add_argument("name", nargs="?", help="a module of src/, to run its unit tests; or a part of test names")
     made.add_argument("--all", action="store_true", help="also run sanitizers, fuzzers, deliberate bugs, long tests")
-    made.add_argument("--ci", action="store_true", help="also run the part of --all that fits into the time of CI")
+    made.add_argument("--ci", action="store_true", help="run the part of --all that fits into the time of CI")
     command("prepare", stages.prepare, "build the sanitized programs of `test --ci` ahead, in idle time only")
     accept.add_arguments(command("accept", accept.command, "run the long checks that CI leaves out"))
     made = command("fmt", fmt, "format every source file")

@@ -195,8 +195,18 @@ def is_test(name: str) -> bool:
     return name.startswith(("tests/", "python/tests/")) or Path(name).name.startswith("test_")
 
 
-def run(paths: Sequence[str] = (), analysis: Sequence[str] = SHALLOW_ANALYSIS) -> dict[str, bool]:
-    """Checks the files under `paths`, and prints the findings. Returns for each check whether it passed."""
+def is_shipped(name: str) -> bool:
+    """True for the C++ files of the program, the library and the Python package."""
+    is_for_tests = name.endswith("_test.cc") or "/testing/" in name or name.startswith("src/simulation/")
+    return name.startswith(("src/", "include/", NATIVE_MODULE)) and not is_for_tests
+
+
+def run(paths: Sequence[str] = (), analysis: Sequence[str] = SHALLOW_ANALYSIS, *,
+        only_shipped: bool = False) -> dict[str, bool]:
+    """Checks the files under `paths`, and prints the findings. Returns for each check whether it passed.
+
+    `only_shipped` limits clang-tidy, and no other check.
+    """
     exempt = {line for line in (ROOT / EXEMPT).read_text().splitlines() if line and not line.startswith("#")}
     missing = sorted(name for name in exempt if not (ROOT / name).exists())
     for name in missing:
@@ -216,7 +226,7 @@ def run(paths: Sequence[str] = (), analysis: Sequence[str] = SHALLOW_ANALYSIS) -
             results["go"] = check_go(go)
         else:
             say("the Go files were left out, because Go is not installed")
-    if checked := [name for name in cpp if name not in exempt]:
+    if checked := [name for name in cpp if name not in exempt and (is_shipped(name) or not only_shipped)]:
         results["clang-tidy"] = clang_tidy(checked, analysis)
     return results
 

@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import NamedTuple, NoReturn
 
+import ci_times
 import fuzz
 import lint
 import project
@@ -22,10 +23,9 @@ import python_package
 import sim
 import suites
 from project import ROOT, Failed, say
-from suites import Tally
+from suites import SIMULATOR, Tally
 
-FUZZ_SECONDS = 10
-SIMULATOR = "simulation/sim"  # its scenarios take minutes under a sanitizer
+FUZZ_SECONDS = {"asan": 10, "asan-quick": 1}  # each run first replays the whole corpus
 THREADED_MODULES = ("foundation/os", "client/library")
 PREPARATION_LOCK = ROOT / "build" / "prepare.lock"
 
@@ -35,9 +35,9 @@ class Stage(NamedTuple):
     run: Callable[[str | None, Tally], None]  # the text selects tests, as in `./dev test NAME`; may raise Failed
 
 
-def run_lint(analysis: Sequence[str], name: str | None, tally: Tally) -> None:
+def run_lint(analysis: Sequence[str], name: str | None, tally: Tally, *, only_shipped: bool = False) -> None:
     if name in (None, "lint"):
-        for check, passed in lint.run(analysis=analysis).items():
+        for check, passed in lint.run(analysis=analysis, only_shipped=only_shipped).items():
             tally.add(f"lint: {check}", passed)
 
 
@@ -55,7 +55,7 @@ def run_python_tests(name: str | None, tally: Tally) -> None:
 
 def run_fuzzer(preset: str, name: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        fuzz.arguments(name, FUZZ_SECONDS, seeded=True, preset=preset), cwd=ROOT,
+        fuzz.arguments(name, FUZZ_SECONDS[preset], seeded=True, preset=preset), cwd=ROOT,
         env=suites.environment_of(preset), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT, text=True, errors="replace", check=False,
     )
@@ -75,7 +75,7 @@ def run_fuzzers(preset: str, name: str | None, tally: Tally) -> None:
 
 
 def sanitized_tests(preset: str, name: str | None = None) -> suites.UnitTests | None:
-    """The unit tests that CI runs with the preset, as far as `name` selects them."""
+    """The unit tests that run with the preset, as far as `name` selects them."""
     project.build(preset, "build.ninja")  # updates the list of tests
     modules = {test: suites.module_of(test) for test in suites.listed_unit_tests(preset)}
     tests = [test for test, module in modules.items()
@@ -87,7 +87,7 @@ def sanitized_tests(preset: str, name: str | None = None) -> suites.UnitTests | 
 def run_sanitized(preset: str, name: str | None, tally: Tally) -> None:
     """The names `asan` and `threads` select all tests of their presets."""
     own = "threads" if preset == "tsan" else "asan"
-    if name != own and name in ("asan", "threads", "lint", "headers", "gcc", "simulator", "planted"):
+    if name != own and name in ("asan", "threads", "lint", "headers", "unit", "gcc", "simulator", "planted"):
         return
     if chosen := sanitized_tests(preset, None if name == own else name):
         project.build("release", "witan")  # for the tests of the library
@@ -107,6 +107,11 @@ def run_sanitized_servers(name: str | None, tally: Tally) -> None:
         suites.run_pytest("tests", tally, marked="threads and not long and not accept", preset="tsan")
 
 
+def run_optimised(name: str | None, tally: Tally) -> None:
+    if name in (None, "unit"):
+        suites.run_preset("release", None, tally)
+
+
 def run_gcc(name: str | None, tally: Tally) -> None:
     if name in (None, "gcc"):
         suites.run_preset("gcc", None, tally)
@@ -118,9 +123,8 @@ def prepare(_: argparse.Namespace) -> None:
     PREPARATION_LOCK.parent.mkdir(exist_ok=True)
     with PREPARATION_LOCK.open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        for preset in ("asan-quick", "tsan"):
-            if chosen := sanitized_tests(preset):
-                project.build(preset, *chosen.targets)
+        if chosen := sanitized_tests("asan-quick"):
+            project.build("asan-quick", *chosen.targets)
         project.build("asan-quick", *(f"fuzz_{fuzzer}" for fuzzer in fuzz.names()))
 
 
@@ -158,38 +162,38 @@ def run_beside(filler: Stage, stages: Sequence[Stage], name: str | None, tally: 
     tally.merge(filler_tally)
 
 
-QUICK_LINT = Stage("lint without the analyser", partial(run_lint, lint.NO_ANALYSIS))
+QUICK_LINT = Stage("quick lint", partial(run_lint, lint.NO_ANALYSIS, only_shipped=True))
 QUICK_ASAN = Stage("AddressSanitizer, quick build", partial(run_sanitized, "asan-quick"))
-TSAN = Stage("ThreadSanitizer", partial(run_sanitized, "tsan"))
+OPTIMISED = Stage("unit tests of the release build", run_optimised)
 FIRST = (
     Stage("long tests", run_long_tests),
     Stage("the Python package", run_python_tests),
     Stage("preparation", await_preparation),
 )
-# With the short tests, these stages must end within 70 minutes on two cores without any cache
-# (docs/reference/benchmarks.md).
+# With the short tests, these stages must end within the budget of ci_times.py (docs/reference/benchmarks.md).
 IN_CI = (
     *FIRST,
-    Stage("sanitizers and lint together", partial(run_beside, QUICK_LINT, (QUICK_ASAN, TSAN))),
+    Stage("AddressSanitizer and lint together", partial(run_beside, QUICK_LINT, (QUICK_ASAN,))),
     Stage("fuzzers, quick build", partial(run_fuzzers, "asan-quick")),
 )
-BEYOND_CI = (
+THOROUGH = (
     Stage("lint", partial(run_lint, lint.SHALLOW_ANALYSIS)),
     Stage("headers alone, and benchmarks", build_extras),
     Stage("g++", run_gcc),
     Stage("AddressSanitizer", partial(run_sanitized, "asan")),
     Stage("fuzzers", partial(run_fuzzers, "asan")),
     Stage("scenarios under AddressSanitizer", run_sanitized_scenarios),
+    Stage("ThreadSanitizer", partial(run_sanitized, "tsan")),
     Stage("servers under ThreadSanitizer", run_sanitized_servers),
     Stage("more simulated worlds", run_worlds),
     Stage("deliberate bugs", run_planted),
 )
-ALL = (*FIRST, TSAN, *BEYOND_CI)  # BEYOND_CI has the thorough forms of the quick stages
+BEYOND_CI = (OPTIMISED, *THOROUGH)
+ALL = (*FIRST, *THOROUGH)  # the short tests of --all include OPTIMISED
 
 
 def time_since(started: float) -> str:
-    minutes, seconds = divmod(int(time.monotonic() - started), 60)
-    return f"{minutes} min {seconds} s"
+    return ci_times.minutes_and_seconds(time.monotonic() - started)
 
 
 def run(stages: Sequence[Stage], name: str | None, tally: Tally) -> None:
@@ -215,7 +219,11 @@ def exit_with(tally: Tally) -> NoReturn:
 def command(options: argparse.Namespace) -> None:
     started = time.monotonic()
     tally = suites.run_short_once(options, ROOT / "build" / "short-tests.json")
-    run(ALL if options.all else IN_CI if options.ci else (), options.name, tally)
+    ci_times.note_end("short tests")
+    for stage in ALL if options.all else IN_CI if options.ci else ():
+        run([stage], options.name, tally)
+        ci_times.note_end(stage.title)
+    ci_times.report()
     if tally.total() == 0:
         raise Failed(f"no test has a name that contains {options.name}")
     say(f"took {time_since(started)}")

@@ -14,6 +14,7 @@ import xml.etree.ElementTree as ElementTree
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
+import ci_times
 import progress
 import project
 import sim
@@ -37,6 +38,7 @@ SHORT_MARKS = "not long and not accept"
 # Black-box tests mostly wait for elections and leases, so more files than cores run at a time.
 FILES_AT_ONCE = 4
 LOWEST_PRIORITY = 19
+SIMULATOR = "simulation/sim"  # its scenarios take minutes under a sanitizer
 
 
 @dataclass
@@ -174,6 +176,7 @@ def run_pytest(folder, tally, *, name=None, marked=None, preset="release", at_on
     program = project.build_dir(preset) / "witan"
     environment = environment_of(preset) | {"WITAN_BIN": str(program), "PYTHONDONTWRITEBYTECODE": "1"}
     environment |= variables or {}
+    environment.pop(ci_times.VARIABLE, None)  # the tests of tools/ run stages, too
     code = subprocess.run(command, cwd=ROOT, env=environment, stdin=subprocess.DEVNULL).returncode
     nothing_selected = 5
     before = len(tally.failures)
@@ -201,6 +204,11 @@ def names_module(name):
     return name is not None and any(selects(name, module) for module in tidy_table.MODULES)
 
 
+def is_like_ci(options) -> bool:
+    """CI runs the unit tests only under AddressSanitizer, except those of the simulator."""
+    return options.ci and not options.all
+
+
 def run_short(options, tally):
     """Runs the tests that must pass before a commit. For the name of a module, runs only its unit tests."""
     name = options.name
@@ -213,7 +221,7 @@ def run_short(options, tally):
         return
     run_pytest("tools", tally, name=name, marked="not long")
     if not name:
-        run_overlapped(tally)
+        run_overlapped(tally, SIMULATOR if is_like_ci(options) else None)
     elif run_preset("release", name, tally, "witan_installable"):
         run_pytest("tests", tally, name=name, marked=SHORT_MARKS)
 
@@ -234,14 +242,17 @@ def background_thread() -> ThreadPoolExecutor:
     return ThreadPoolExecutor(1, initializer=os.nice, initargs=(LOWEST_PRIORITY,))
 
 
-def run_overlapped(tally):
+def run_overlapped(tally, only_module: str | None = None):
     """Runs the black-box tests, the unit tests and the short simulation, so that no core is idle while tests wait.
 
     The build of the unit tests and the simulation depend on no clock. So they run in the background at the lowest
-    priority, where they take only the time that the other tests leave.
+    priority, where they take only the time that the other tests leave. `only_module` limits the unit tests.
     """
     if not builds_release(tally, "witan_installable"):
         return
+    ci_times.note_end("the build of the program and the library")
+    chosen = unit_tests(listed_unit_tests("release"), only_module)
+    targets = [*chosen.targets, "witan-sim"] if only_module else []
     background_tally = Tally()  # a Tally is not safe for two threads
 
     def simulate():
@@ -250,12 +261,12 @@ def run_overlapped(tally):
                      sim.RECIPE_SHORT)
 
     background = background_thread()
-    built = background.submit(builds_release, background_tally, shares_output=True)
+    built = background.submit(builds_release, background_tally, *targets, shares_output=True)
     simulated = background.submit(simulate)
     background.shutdown(wait=False)  # unlike a `with` block, this lets Ctrl-C end the run before the last world
     run_pytest("tests", tally, marked=SHORT_MARKS, at_once=FILES_AT_ONCE, variables={"WITAN_ALL_COMMANDS": "1"})
     if built.result():
-        run_unit_tests("release", UnitTests(listed_unit_tests("release")), tally)
+        run_unit_tests("release", chosen, tally)
     simulated.result()
     tally.merge(background_tally)
 
@@ -293,6 +304,6 @@ def run_short_once(options, tally_path):
         return before
     tally = Tally()
     run_short(options, tally)
-    if whole and not tally.failures and digest == digest_of_sources():
+    if whole and not is_like_ci(options) and not tally.failures and digest == digest_of_sources():
         remember_passed(tally_path, digest, tally)
     return tally

@@ -47,6 +47,17 @@ def test_finding_fails_unless_its_file_is_exempt(failed_checks, name, text, chec
     assert failed_checks({name: text}, exempt=[name]) == []
 
 
+@pytest.mark.parametrize("name, text, failed", [
+    ("src/a.cc", ZERO_POINTER, ["clang-tidy"]),
+    ("include/a.h", ZERO_POINTER, ["clang-tidy"]),
+    ("src/a_test.cc", ZERO_POINTER, []),
+    ("fuzz/a.cc", ZERO_POINTER, []),
+    ("src/a_test.cc", "int  a;\n", ["format"]),
+])
+def test_ci_gives_only_shipped_code_to_clang_tidy(failed_checks, name, text, failed):
+    assert failed_checks({name: text}, only_shipped=True) == failed
+
+
 def test_included_header_is_checked_unless_it_is_exempt(failed_checks):
     files = {"src/a.cc": '#include "a.h"\n', "src/a.h": ZERO_POINTER}
     assert failed_checks(files) == ["clang-tidy"]

@@ -33,7 +33,8 @@ def work_of(monkeypatch, tmp_path):
     monkeypatch.setattr(accept, "RECORD", tmp_path / "accept.json")  # the real record would say that `code` has passed
     monkeypatch.setattr(stages, "PREPARATION_LOCK", tmp_path / "lock")
     monkeypatch.setattr(project, "build", lambda _, target, *__: target == "extras" and note(target))
-    monkeypatch.setattr(lint, "run", lambda analysis: note(analysis[-1], {"format": True}))
+    monkeypatch.setattr(lint, "run", lambda analysis, only_shipped: note(
+        analysis[-1] + " on shipped code" * only_shipped, {"format": True}))
     monkeypatch.setattr(python_package, "install", dict)
     monkeypatch.setattr(sim, "test", lambda *_: note("worlds"))
     monkeypatch.setattr(sim, "test_bugs", lambda _: note("bugs"))
@@ -53,12 +54,34 @@ def work_of(monkeypatch, tmp_path):
 def test_ci_and_accept_together_run_all_checks(work_of):
     in_ci, beyond = work_of("test", "--ci"), work_of("accept", "code")
     quick = {work for work in in_ci if work.startswith("asan-quick ")}
-    assert in_ci | beyond == work_of("test", "--all") | set(lint.NO_ANALYSIS) | quick
+    quick_lint, among_short_tests = f"{lint.NO_ANALYSIS[0]} on shipped code", "release None"
+    assert in_ci | beyond == work_of("test", "--all") | {quick_lint, among_short_tests} | quick
     assert {work.replace("-quick", "") for work in quick} < beyond
     assert (in_ci & beyond, work_of("test")) == (set(), set())
     assert {"asan-quick trunk", "tests: long and not accept and not soak", "python: not accept"} < in_ci
-    assert {"asan-quick core/raft client/library/0", "tsan client/library/0"} < in_ci
+    assert {"asan-quick core/raft client/library/0", quick_lint} < in_ci
+    assert {"tsan client/library/0", among_short_tests} < beyond
     assert {"asan simulation/sim", "gcc None", "worlds", "bugs", "extras", lint.SHALLOW_ANALYSIS[-1]} < beyond
+
+
+@pytest.mark.parametrize(("flags", "built", "tests", "is_reused"), [
+    ([], (), ["core/raft", "simulation/sim"], True),
+    (["--all", "--ci"], (), ["core/raft", "simulation/sim"], True),
+    (["--ci"], ("simulation_sim_test", "witan-sim"), ["simulation/sim"], False),
+])
+def test_only_ci_leaves_unit_tests_to_the_sanitizer(monkeypatch, tmp_path, flags, built, tests, is_reused):
+    """A later `./dev test --all` must not take the short tests of CI for the whole short tests."""
+    builds, runs = [], []
+    monkeypatch.setattr(suites.tidy, "problems", list)
+    monkeypatch.setattr(suites, "digest_of_sources", lambda: "same")
+    monkeypatch.setattr(suites, "run_pytest", lambda *_, **__: None)
+    monkeypatch.setattr(sim, "test", lambda *_: None)
+    monkeypatch.setattr(suites, "listed_unit_tests", lambda _: ["core/raft", "simulation/sim"])
+    monkeypatch.setattr(project, "build", lambda _, *targets, **__: builds.append(targets))
+    monkeypatch.setattr(suites, "run_unit_tests", lambda _, chosen, __: runs.append(chosen.tests))
+    suites.run_short_once(dev.parser().parse_args(["test", *flags]), tmp_path / "kept.json")
+    assert (builds, runs) == ([("witan_installable",), built], [tests])
+    assert (suites.passed_before(tmp_path / "kept.json", "same") is not None) == is_reused
 
 
 def test_stage_that_fails_is_counted_and_later_stages_run():

@@ -89,7 +89,7 @@ def etcd_answer(caller, method, fields):
     return access.outcome(ask), answers
 
 
-@pytest.mark.parametrize("seed", [0, *harness.in_long_run(*range(1, 20))])
+@pytest.mark.parametrize("seed", [0, *harness.in_long_run(1, 2), *harness.in_variants_run(*range(3, 20))])
 def test_users_get_etcds_answers(make_cluster, seed):
     rng, outcomes, history = random.Random(seed), set(), []
     with contextlib.ExitStack() as stack:
@@ -211,7 +211,7 @@ def test_locks_need_the_same_rights_as_in_consul(agents, key, session):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", range(40))
+@pytest.mark.parametrize("seed", [*range(5), *harness.in_variants_run(*range(5, 40))])
 def test_tokens_get_consuls_answers(agents, seed):
     rng, statuses = random.Random(seed), set()
     rules = [random_rules(rng) for _ in range(7)]

@@ -100,7 +100,7 @@ GREEDY = {etcd_writes: 4, etcd_lists_without_reading: 40, etcd_leaves_requests_i
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("threads", ["1", "7"])
+@pytest.mark.parametrize("threads", [*harness.in_variants_run("1"), "7"])
 def test_small_member_serves_a_bystander_beside_greedy_clients(tmp_path, threads):
     ended, attempts = threading.Event(), collections.Counter()
 

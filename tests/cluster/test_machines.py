@@ -7,6 +7,7 @@ import time
 
 import pytest
 
+import harness
 import machine_faults
 from machines import READY, SEED
 from waiting import eventually
@@ -113,7 +114,7 @@ def test_two_lost_disks_serve_nothing_until_one_recovery(machine_network):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("access", ["enable", "disable"])
+@pytest.mark.parametrize("access", ["enable", *harness.in_variants_run("disable")])
 def test_founding_from_a_backup_is_closed_and_has_a_new_id(machine_network, access):
     operator, members = machine_network.operator, machine_network.found()
     old = machine_network.settles(members)["cluster_id"]
@@ -242,7 +243,7 @@ def test_recovery_undoes_no_removal(machine_network):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("handover", ["true", "false"])
+@pytest.mark.parametrize("handover", ["true", *harness.in_variants_run("false")])
 def test_leader_with_a_slow_disk_hands_over_unless_that_is_switched_off(machine_network, handover):
     operator, members = machine_network.operator, machine_network.add("n1", "n2", "n3")
     machine_network.publish(members)

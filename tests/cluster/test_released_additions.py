@@ -134,7 +134,7 @@ def check_opens_and_works(recorded, installation):
     check_probes_send_their_secrets()
 
 
-@pytest.mark.parametrize("kind", ["killed", *harness.in_long_run("stopped", "backup")])
+@pytest.mark.parametrize("kind", ["killed", *harness.in_variants_run("stopped"), *harness.in_long_run("backup")])
 def test_released_additions_open_whole(recorded, unpack, installation, kind):
     member = installation.member
     unpack(kind, member.directory)

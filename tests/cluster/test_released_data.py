@@ -48,7 +48,7 @@ def check_registry_behaves(member, part):
 
 
 @each_release
-@pytest.mark.parametrize("kind", ["killed", *harness.in_long_run("stopped", "backup")])
+@pytest.mark.parametrize("kind", ["killed", *harness.in_variants_run("stopped"), *harness.in_long_run("backup")])
 def test_released_data_opens_whole(member, release, kind):
     recorded = releases.recorded(release)
     releases.unpack(f"{release}-{kind}", member.directory)

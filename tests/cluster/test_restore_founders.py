@@ -4,6 +4,7 @@ import shutil
 
 import pytest
 
+import harness
 from machines import READY
 
 RESTORE = "--hold-writes 100ms --restore-from ../ops/backup.db"
@@ -55,7 +56,7 @@ def test_data_and_grants_outlast_the_loss_of_the_cluster_file(make_recommended):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seeds", ["addresses", "one name"])
+@pytest.mark.parametrize("seeds", [*harness.in_variants_run("addresses"), "one name"])
 def test_adopted_cluster_is_restored_with_its_ports_and_without_access_control(make_recommended, seeds):
     cluster = make_recommended(3, start=False)
     operator, first = cluster.operator, cluster.members[0]

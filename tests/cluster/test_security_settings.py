@@ -111,7 +111,7 @@ CONSUL = {
 
 # The originals do not change, and their starts are slow.
 each_program = pytest.mark.parametrize(
-    "is_witan", [pytest.param(True, id="witan"), pytest.param(False, id="original", marks=pytest.mark.long)])
+    "is_witan", [pytest.param(True, id="witan"), pytest.param(False, id="original", marks=harness.VARIANT)])
 
 
 @pytest.fixture(scope="module")

@@ -44,7 +44,7 @@ KNOWN_DIFFERENCES = {
     "range stream": "KV.RangeStream exists since 3.7.",
 }
 
-NORMAL_SEEDS = [1, 2, *harness.in_long_run(*range(3, 9))]
+NORMAL_SEEDS = [1, 2, *harness.in_long_run(3), *harness.in_variants_run(*range(4, 9))]
 LONG_SEEDS = list(range(100, 160))
 
 
@@ -72,7 +72,7 @@ def test_random_requests(seed, make_cluster):
 
 
 @pytest.mark.skipif(harness.subject_kind() != "witan", reason="the gateway of etcd has no HTTP/2 without TLS")
-@pytest.mark.parametrize("seed", _seeds([200, *harness.in_long_run(*range(201, 220))]))
+@pytest.mark.parametrize("seed", _seeds([200, *harness.in_long_run(201), *harness.in_variants_run(*range(202, 220))]))
 def test_random_requests_through_the_gateway(seed, make_cluster):
     _run_seed(seed, int(os.environ.get("WITAN_STEPS", 600)), make_cluster, gateway.Client)
 

@@ -136,7 +136,7 @@ def test_open_snapshot_is_secured_and_its_export_returns_with_a_hold(saved, make
     operator.witan("consul", "kv", "put", "-context=shop.context", "a", "1")
 
 
-@pytest.mark.parametrize("seed", [0, *harness.in_long_run(*range(1, 8)), *SOAK_SEEDS])
+@pytest.mark.parametrize("seed", [0, *harness.in_long_run(1), *harness.in_variants_run(*range(2, 8)), *SOAK_SEEDS])
 def test_data_moves_to_three_members_and_back(new_cluster, tmp_path, seed):
     rng, old = random.Random(seed), new_cluster("old", harness.EtcdServer).start()[0]
     first, before = save_random_data(old, rng, seed % 2, tmp_path / "etcd.db")

@@ -89,6 +89,7 @@ def config(recipe_host, stack, request, tmp_path):
     return stack.enter_context(contextlib.closing(Config(recipe_host, f"/shop/{request.node.originalname}", tmp_path)))
 
 
+@harness.on_etcd_in_ci
 def test_push_shows_who_accepted_and_fails_on_a_rejection(config):
     config.follow("easy")
     config.follow("strict", "--check", REJECT_BAD)
@@ -345,7 +346,7 @@ def test_foreign_keys_are_shown_and_harm_nothing(config):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("kind", ["witan", "etcd"])
+@pytest.mark.parametrize("kind", ["witan", *harness.in_variants_run("etcd")])
 def test_full_quota_fails_the_push_and_followers_still_start(make_cluster, make_config, kind):
     config = make_config(make_cluster(1, kind=kind, quota_bytes=8 << 20), "/full")
     pushes = (config.push(bytes([number]) * 2**20) for number in range(50))
@@ -388,7 +389,7 @@ def example(tmp_path_factory):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("kind", ["witan", "etcd"])
+@pytest.mark.parametrize("kind", ["witan", *harness.in_variants_run("etcd")])
 def test_example_rejects_a_mistake_and_starts_without_servers(example, make_cluster, make_config, tmp_path, kind):
     cluster = make_cluster(1, kind=kind)
     config = make_config(cluster, "/config/limits")

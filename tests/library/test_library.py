@@ -66,7 +66,7 @@ def build(installed, name, source="user.cc", **options):
     return program
 
 
-@pytest.mark.parametrize("standard", ["c++20", pytest.param("c++23", marks=pytest.mark.long)])
+@pytest.mark.parametrize("standard", ["c++20", *harness.in_variants_run("c++23")])
 @pytest.mark.parametrize("compiler", ["g++", pytest.param("clang++-19", marks=pytest.mark.long)])
 def test_program_builds_with_pkg_config(installed, subject, compiler, standard):
     if shutil.which(compiler) is None:

@@ -118,6 +118,7 @@ def example(tmp_path_factory):
     return directory / "messages"
 
 
+@harness.on_etcd_in_ci
 def test_commands_list_and_call_members(group):
     assert group.ok("members") == ""
     assert "has no members" in group.error("call", "m", "x")
@@ -378,7 +379,7 @@ def test_calls_go_on_while_all_servers_are_down(make_cluster, make_group, exampl
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("kind", ["witan", "etcd"])
+@pytest.mark.parametrize("kind", ["witan", *harness.in_variants_run("etcd")])
 def test_member_that_missed_compacted_broadcasts_prints_a_gap(make_cluster, make_group, kind):
     cluster = make_cluster(1, kind)
     group = make_group(cluster)

@@ -376,7 +376,7 @@ def test_steps_of_the_manual_fail_over_and_back_twice(make_recommended):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("far", ["a", "b"])
+@pytest.mark.parametrize("far", ["a", *harness.in_variants_run("b")])
 def test_backlog_crosses_a_narrow_link(make_recommended, far):
     a, b = make_recommended(name="a"), make_recommended(name="b")
     a.operator.witan("put", "/config/first", "1")

@@ -560,7 +560,7 @@ def test_duplicate_id_is_refused_and_harms_nothing(witan_db):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("kind", ["witan", "etcd"])
+@pytest.mark.parametrize("kind", ["witan", *harness.in_variants_run("etcd")])
 def test_roles_and_waits_outlast_a_restart_of_the_server(own_db, kind):
     db, server = own_db(kind)
     db.form("--partitions 4 --replicas 2", "ab", "--ttl 1m")

@@ -47,7 +47,7 @@ def all_wait(status):
     return status["settled"] and all("waiting" in each for each in status["partitions"])
 
 
-@pytest.mark.parametrize("kind", ["witan", "etcd"])
+@pytest.mark.parametrize("kind", ["witan", *harness.in_variants_run("etcd")])
 def test_rolling_restart_of_six_participants_fails_no_request(kind, program, tmp_path):
     ids = [f"s{number}" for number in range(6)]
     with sharded_counters.service(program, kind, 3, tmp_path, ttl_s=10) as service:

@@ -35,7 +35,7 @@ def start():
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("kind", ["witan", "etcd"])
+@pytest.mark.parametrize("kind", ["witan", *harness.in_variants_run("etcd")])
 def test_primary_that_was_paused_past_its_ttl_commits_nothing(kind, programs, make_cluster, start):
     cluster = make_cluster(1, kind=kind)
     witan("placement", "create", "/p", "--partitions", "1", "--replicas", "2", endpoints=cluster.endpoints)

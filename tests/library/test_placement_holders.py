@@ -4,6 +4,7 @@ import shlex
 
 import pytest
 
+import harness
 from placements import LIMIT_S, Placement, epochs, holders, line_with, member, primaries, replicas
 from waiting import eventually
 
@@ -115,6 +116,7 @@ def test_primary_admits_and_removes_holders_with_its_token(db):
     db("holders", as_a, code=125)
 
 
+@harness.on_etcd_in_ci
 def test_strict_partition_waits_until_its_loss_is_accepted(db):
     flags = "--hand-over 0s --storage"
     first = db.form("--partitions 1 --strict --delay 0s --max-absent 100", "a", f"{flags} old", admitting(db))["a"]

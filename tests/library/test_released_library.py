@@ -19,7 +19,7 @@ WITH_RECIPES = ("d5b3b0e", "edab25c", "2863532", "b60b2c2")  # the releases with
 @pytest.mark.parametrize("headers, standard", [
     ("released", "c++20"),
     pytest.param("new", "c++20", marks=pytest.mark.long),
-    pytest.param("new", "c++23", marks=pytest.mark.long),
+    pytest.param("new", "c++23", marks=harness.VARIANT),
 ])
 def test_released_program_passes(make_consul, tmp_path, headers, standard):
     prefix, program = tmp_path / "prefix", tmp_path / "program"
@@ -45,7 +45,7 @@ def compiled(folder, headers, source):
 
 
 @pytest.mark.parametrize(
-    "headers", [*harness.in_long_run(*WITH_RECIPES[:2]), *releases.in_upgrade_run(*WITH_RECIPES[2:]), "new"])
+    "headers", [*harness.in_long_run(*WITH_RECIPES[:1]), *releases.in_upgrade_run(*WITH_RECIPES[1:]), "new"])
 def test_released_recipes_pass_and_keep_their_keys(make_cluster, tmp_path, headers):
     prefix, program = compiled(tmp_path, headers, "released_recipes.cc")
     server = make_cluster()[0]

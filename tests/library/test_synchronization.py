@@ -81,6 +81,7 @@ def check_that_it_lost(paused):
     assert paused.ask("write") == "lost"
 
 
+@harness.on_etcd_in_ci
 def test_writer_follows_a_killed_and_a_paused_reader(start, host):
     killed, paused, writer, late = line_up(start, host, "/shop/rw", "share", "share", "lock", "share")
     assert [killed.answer(), paused.answer()] == ["ok", "ok"]

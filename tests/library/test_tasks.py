@@ -35,6 +35,7 @@ def own_queue(make_cluster):
         each.close()
 
 
+@harness.on_etcd_in_ci
 def test_tasks_run_by_priority_and_dependency_and_keep_their_results(queue):
     assert queue("submit", "first", "--id", "a").stdout == b"a\n"
     assert json.loads(queue("submit", "again", "--id", "a", "--json").stdout) == {"id": "a", "existed": True}

@@ -58,6 +58,18 @@ def in_long_run(*values):
     return [pytest.param(value, marks=pytest.mark.long) for value in values]
 
 
+VARIANT = [pytest.mark.accept, pytest.mark.variants]
+
+
+def in_variants_run(*values):
+    """Further parameters of a test, which only `./dev accept variants` runs. Another parameter must run in CI."""
+    return [pytest.param(value, marks=VARIANT) for value in values]
+
+
+# For the one test of each recipe that CI repeats on etcd. `./dev accept variants` repeats the others.
+on_etcd_in_ci = pytest.mark.parametrize("recipe_host", ["shop", *in_long_run("reference")], indirect=True)
+
+
 class Port:
     """A loopback port that the kernel chooses. The port stays reserved while servers start and stop on it.
 

@@ -21,7 +21,7 @@ SUBJECTS = {
     "/CN=app/emailAddress=a@b": "1.2.840.113549.1.9.1=#1603614062,CN=app",
     "/DC=org/street=Main/serialNumber=7/CN=a+UID=b": "CN=a+UID=b,2.5.4.5=#130137,STREET=Main,DC=org",
 }
-each_program = pytest.mark.parametrize("is_witan", [True, pytest.param(False, marks=pytest.mark.long)])
+each_program = pytest.mark.parametrize("is_witan", [True, *harness.in_variants_run(False)])
 
 
 @pytest.fixture(scope="module")

@@ -40,7 +40,7 @@ KNOWN_DIFFERENCES = {
     "create2 in a multi": "The reply of 3.8 lacks its Stat (ZOOKEEPER-4026).",
 }
 
-NORMAL_SEEDS = [1, *harness.in_long_run(2, 3, 4)]
+NORMAL_SEEDS = [1, *harness.in_variants_run(2, 3, 4)]
 NORMAL_STEPS = 1000
 LONG_SEEDS = list(range(100, 140))
 LONG_STEPS = 3000
@@ -151,7 +151,8 @@ def test_many_random_operations(seed, make_zookeeper):
 # ---------------------------------------------------------------- tests of the comparison itself
 
 
-@pytest.mark.long
+@pytest.mark.accept
+@pytest.mark.variants
 def test_comparison_of_two_zookeepers_finds_no_difference(make_zookeeper):
     assert _once(lambda: Pair(make_zookeeper, "zookeeper"), zookeeper_script.Script(11).steps(400)) is None
 
@@ -263,7 +264,8 @@ def _compare(endpoints, steps):
         run.close()
 
 
-@pytest.mark.long
+@pytest.mark.accept
+@pytest.mark.variants
 @pytest.mark.parametrize("name", FAULTS)
 def test_comparison_detects_faults(name, two_originals, monkeypatch):
     """The second ZooKeeper's replies contain one fault. Without the fault, the comparison finds no difference."""

@@ -20,7 +20,7 @@ def export(directory, *flags):
     return json.loads(witan("export", "zookeeper", directory, "--json", *flags))
 
 
-@pytest.mark.parametrize("size", harness.in_long_run(1, 3))
+@pytest.mark.parametrize("size", [*harness.in_long_run(1), *harness.in_variants_run(3)])
 def test_zookeeper_serves_an_equal_tree_and_continues_its_sessions(make_zookeeper, tmp_path, size):
     (member,) = make_zookeeper(kind="witan")
     life = Life(member, size, ("a", "b", "c", "é"))

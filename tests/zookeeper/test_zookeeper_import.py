@@ -273,7 +273,8 @@ def test_imported_data_equals_the_served_data(start, packing):
     assert int(imported["digests"]["provenZxid"], 16) == int(imported["lastZxid"], 16)
 
 
-@pytest.mark.long
+@pytest.mark.accept
+@pytest.mark.variants
 def test_each_snapshot_with_its_logs_gives_the_same_tree(start):
     """The snapshots are fuzzy, because clients write at the same time. The first snapshot is empty, so the logs are
     replayed from the first transaction on."""
@@ -295,7 +296,8 @@ def test_each_snapshot_with_its_logs_gives_the_same_tree(start):
     assert done.returncode == 1 and "has no snapshot" in done.stderr and not done.stdout
 
 
-@pytest.mark.long
+@pytest.mark.accept
+@pytest.mark.variants
 @pytest.mark.parametrize("encoding", ["US-ASCII", "UTF-8"])
 def test_digest_depends_on_the_servers_encoding(start, encoding):
     server = start(f"-Dfile.encoding={encoding}")
@@ -304,7 +306,8 @@ def test_digest_depends_on_the_servers_encoding(start, encoding):
     assert int(imported["digests"]["provenZxid"], 16) == int(imported["lastZxid"], 16)
 
 
-@pytest.mark.long
+@pytest.mark.accept
+@pytest.mark.variants
 def test_without_digests(start):
     server = start("-Dzookeeper.digest.enabled=false")
     found, life = fill(server, seed=11)
@@ -312,7 +315,8 @@ def test_without_digests(start):
     assert imported["digests"] == {"snapshotCompared": False, "transactionsCompared": 0, "provenZxid": "0x0"}
 
 
-@pytest.mark.long
+@pytest.mark.accept
+@pytest.mark.variants
 def test_close_session_without_its_paths(start):
     server = start("-Dzookeeper.closeSessionTxn.enabled=false")
     check_whole(server, *fill(server, seed=12))
@@ -464,7 +468,8 @@ def test_containers_and_ttl_nodes_expire_after_the_import(start, take_over):
         assert connection.error(zk.exists("/long")) == zk.OK
 
 
-@pytest.mark.long
+@pytest.mark.accept
+@pytest.mark.variants
 def test_import_from_a_member_of_three(make_zookeeper, take_over):
     """The data has zxids of several epochs, a configuration, and logs written as leader and as follower."""
     ensemble = make_zookeeper(3, kind="zookeeper", extra=SMALL)
