@@ -10,6 +10,7 @@ import pytest
 from waiting import eventually
 
 AT_AGENT = "-http-addr=127.0.0.1:8500"
+WRITES = 5
 
 
 @contextlib.contextmanager
@@ -47,8 +48,8 @@ def hanging(_cluster, member):
 
 @contextlib.contextmanager
 def first_member_is(fault, cluster):
-    """Each process begins at the lowest address of a name."""
-    first, *others = sorted(cluster.members, key=lambda member: member.address)
+    """Each process begins at a random address of a name, so one in three meets this member first."""
+    first, *others = cluster.members
     cluster.settles()
     with fault(cluster, first):
         for member in others:
@@ -102,8 +103,9 @@ def test_commands_and_agents_pass_a_useless_member(recommended_three, app, fault
     with first_member_is(fault, recommended_three) as useless:
         worker = recommended_three.grant(name, "--agent")
         worker.start(f"witan agent --context {worker.context} --data-dir data")
-        app.witan("put", f"/app/{name}", "once")
-        app.witan("consul", "kv", "put", f"app/{name}", "once")
+        for number in range(WRITES):
+            app.witan("put", f"/app/{name}", number)
+            app.witan("consul", "kv", "put", f"app/{name}", number)
         operator.witan("backup", f"{name}.db")
         operator.witan("member", "can-stop", useless.name)
         status = json.loads(app.witan("status", "--json", code=None))
@@ -112,13 +114,13 @@ def test_commands_and_agents_pass_a_useless_member(recommended_three, app, fault
         worker.stop()
         etcd = app.etcd(next(one for one in recommended_three.members if one is not useless))
         for key in (f"/app/{name}", f"/consul/app/{name}"):
-            assert etcd.call("Range", key=key.encode()).kvs[0].version == 1
+            assert etcd.call("Range", key=key.encode()).kvs[0].version == WRITES
 
 
 @pytest.mark.long
 def test_grant_passes_a_member_that_has_not_noticed_its_partition_yet(recommended_three):
     recommended_three.settles()
-    with apart(recommended_three, min(recommended_three.members, key=lambda member: member.address)):
+    with apart(recommended_three, recommended_three.members[0]):
         recommended_three.operator.witan("grant", "early", "--agent", "--timeout", "12s")
 
 

@@ -7,7 +7,7 @@ witan_module(
           presence.h publisher.h record_file.h saved_state.h saved_tokens.h trial_sender.h testing/test_agent.h
           own_certificate.h guarded_answers.h guarded_lists.h context_token.h shared_bodies.h
   TESTS access_test.cc forwarder_test.cc last_answers_test.cc lookups_test.cc publisher_test.cc own_certificate_test.cc
-        guarded_lists_test.cc shared_bodies_test.cc
+        guarded_lists_test.cc shared_bodies_test.cc link_test.cc
   DEPS foundation/base foundation/env core/auth core/store foundation/wire services/registry services/mesh core/serving
        services/discovery services/dns api/consul
   TEST_DEPS foundation/env/testing

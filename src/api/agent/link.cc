@@ -16,6 +16,10 @@ namespace {
 
 constexpr Duration kDownAfter = milliseconds(500);  // a refused connection leads to the next member much sooner
 constexpr Duration kSlowAnswer = seconds(1);        // makes the member doubtful
+// The timeout of the first probe of each other member, so that a silent member delays the search only briefly.
+constexpr Duration kQuickProbe = seconds(1);
+// A member without a leader may learn of the new leader a little later than another member, and then finish its writes.
+constexpr Duration kLateLeader = milliseconds(500);
 constexpr Duration kResendPause = milliseconds(100);
 constexpr Duration kWarningInterval = seconds(30);
 // After a rolling restart, most agents use the member that was restarted first. So they move from time to time.
@@ -37,6 +41,17 @@ class Link::Pending final : public env::Operation {
   }
   ~Pending() override { link_.pending_.erase(id_); }
 
+  // Called when a search ends at a member with a leader. The writes at other machines end, so that their callers can go
+  // on. `leaderless` is the machine that has answered until now, if any.
+  void on_leader_found(const env::Address& leaderless) {
+    if (!call_ || request_.repeatable || machine_ == link_.machine_) return;
+    timer_.start(machine_ == leaderless ? kLateLeader : Duration::zero(), [this] {
+      call_.reset();
+      finish(fail(Code::Unknown, "rpc error making call: the request may have been applied; the member at " +
+                                     machine_.text() + " has failed"));
+    });
+  }
+
   // A write stays at its member, whose answer may still come.
   void on_link_changed() {
     const bool stays = call_ && (client_ == link_.member_ || !request_.repeatable);
@@ -52,6 +67,7 @@ class Link::Pending final : public env::Operation {
   void send() {
     if (!can_send()) return resend_in(kResendPause);
     client_ = link_.member_;
+    machine_ = link_.machine_;
     call_ = client_->call(request_.bytes(), api::consul::answer_timeout(request_.wait),
                           [this](Result<wire::Http1Answer> answer) { on_answer(std::move(answer)); });
     if (request_.wait == Duration::zero()) timer_.start(kSlowAnswer, [this] { link_.on_doubt_(); });
@@ -97,8 +113,9 @@ class Link::Pending final : public env::Operation {
   Request request_;
   Done done_;  // null after the result
   const Instant created_;
-  std::string problem_;  // of the last failed attempt
-  Client client_;        // of the last attempt
+  std::string problem_;   // of the last failed attempt
+  Client client_;         // of the last attempt
+  env::Address machine_;  // likewise
   std::unique_ptr<env::Operation> call_;
   env::Timer timer_;
 };
@@ -160,6 +177,7 @@ Link::Client Link::next_candidate() {
     spread_at_ = loop_.now() + seconds(rng_.between(kSpreadEveryS / 2, kSpreadEveryS * 3 / 2));
     next_ = rng_.below(addresses_.size());
   }
+  if (!member_ && is_in_first_round() && addresses_[next_ % addresses_.size()] == machine_) ++next_;
   const env::Address& address = addresses_[next_++ % addresses_.size()];
   if (member_ && member_->address() == address) {
     // A new client reaches the next machine of a name. Every other turn shows whether the present member still answers.
@@ -172,7 +190,8 @@ Link::Client Link::next_candidate() {
 void Link::probe(const Blob& report, Done done) {
   probe_.reset();
   probed_ = next_candidate();
-  probe_ = probed_->call(report, api::consul::kReportTimeout,
+  const bool is_quick = probed_ != member_ && addresses_.size() > 1 && is_in_first_round();
+  probe_ = probed_->call(report, is_quick ? kQuickProbe : api::consul::kReportTimeout,
                          [this, done = std::move(done)](Result<wire::Http1Answer> answer) mutable {
                            probe_.reset();
                            judge(std::exchange(probed_, nullptr), answer);
@@ -213,7 +232,12 @@ void Link::judge(const Client& client, const Result<wire::Http1Answer>& answer) 
 }
 
 void Link::use(Client client, bool has_leader) {
+  const env::Address leaderless = member_ ? machine_ : env::Address();
+  machine_ = client->machine();
   if (client == member_ && has_leader == has_leader_) return;
+  if (has_leader && !has_leader_) {
+    for (const auto& [id, pending] : pending_) pending->on_leader_found(leaderless);
+  }
   if (client != member_) {
     ++generation_;
     log_.info("using the member at {}", client->address().text());

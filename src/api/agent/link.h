@@ -93,6 +93,8 @@ class Link {
 
   // The member for the next probe: the present one while it is good, and otherwise each address in turn.
   Client next_candidate();
+  // True until each address has had its turn since the last good answer of a member.
+  bool is_in_first_round() const { return generation_ > 0 && failed_probes_ < addresses_.size(); }
   // Uses or drops a member by its answer to a probe, and warns when all members fail.
   void judge(const Client& client, const Result<wire::Http1Answer>& answer);
   // These two set and clear member_.
@@ -113,6 +115,7 @@ class Link {
   size_t failed_probes_ = 0;             // in a row
   size_t refused_at_probe_ = 0;          // the value of `failed_probes_` after the last refusal
   Client member_;                        // null: none answers
+  env::Address machine_;                 // of `member_`, or of the member that was lost last
   bool has_leader_ = false;              // requires `member_`
   bool probed_namesake_ = false;         // the last turn of the name of `member_` was used for another machine
   uint64_t generation_ = 0;

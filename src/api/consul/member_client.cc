@@ -135,6 +135,10 @@ std::unique_ptr<env::Operation> MemberClient::call(const Blob& request, Duration
   return call;
 }
 
+env::Address MemberClient::machine() const {
+  return {env::may_name_several(address_) ? target_.preferred : address_.host, address_.port};
+}
+
 std::unique_ptr<http::Connection> MemberClient::take_idle() {
   while (!idle_.empty()) {
     Idle last = std::move(idle_.back());

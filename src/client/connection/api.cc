@@ -408,7 +408,9 @@ void Api::on_error(Call call, Error error) {
 }
 
 void Api::repeat(Call call, Error error, bool repeatable) {
-  const Instant next = loop_.now() + pause(call.backoff);
+  // A long pause is shortened, so that a call of 5 s has an attempt after members have refused connections for 3 s.
+  const Duration half_of_rest = std::max((call.deadline - loop_.now()) / 2, kShortestAttempt);
+  const Instant next = loop_.now() + std::min(pause(call.backoff), half_of_rest);
   if (!repeatable || next >= call.deadline) return call.done(std::unexpected(std::move(error)));
   loop_.call_at(next, guard_.wrap([this, call = std::move(call)]() mutable { attempt(std::move(call)); }));
 }

@@ -130,6 +130,8 @@ class Api {
   // make.
   void check_for_restore(Revision seen, const RangeRequest& read, Duration timeout, Done<void> done);
 
+  // Lets the sessions renew their leases so often within a TTL, instead of three times.
+  void set_renewals_per_ttl(int renewals) { renewals_per_ttl_ = renewals; }
   // Closes all sessions of this Api, which releases all that they hold.
   void close_sessions();
   // Calls `done` when closing the connection loses no earlier request, after `timeout` at the latest. Without a
@@ -209,6 +211,7 @@ class Api {
   Resumption resumption_;
   const std::unique_ptr<WatchStream> watch_stream_;
   Releases releases_{loop_};
+  int renewals_per_ttl_ = 3;
   Guard guard_;
 };
 

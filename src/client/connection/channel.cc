@@ -1,19 +1,17 @@
 #include "client/connection/channel.h"
 
-#include <set>
+#include <algorithm>
 #include <string_view>
 #include <utility>
 
 #include "client/connection/grpc_timeout.h"
 #include "foundation/base/chain.h"
-#include "foundation/base/check.h"
-#include "foundation/env/shared_name.h"
-#include "foundation/env/tls_rejection.h"
 
 namespace witan::client {
 namespace {
 
-constexpr Duration kConnectTimeout = seconds(2);
+// A timer that is so late shows that the process was paused, or that a callback has blocked the loop.
+constexpr Duration kLateTimer = milliseconds(250);
 
 // etcd's error text from a learner, which serves no clients. The channel connects to another member after this error.
 constexpr std::string_view kLearnerError = "etcdserver: rpc not supported for learner";
@@ -23,27 +21,10 @@ constexpr uint32_t kRefusedStream = 7;
 
 constexpr char kNoAnswerInTime[] = "no answer in time";
 
-// Whether the first bytes of a server are the answer of a TLS port to plain text: an alert (RFC 8446, 5.1), or an error
-// page that names HTTPS.
-bool demands_tls(std::string_view bytes) {
-  if (bytes.starts_with("\x15\x03")) return true;
-  const bool is_bad_request = bytes.starts_with("HTTP/1.0 400") || bytes.starts_with("HTTP/1.1 400");
-  return is_bad_request && (bytes.contains("https") || bytes.contains("HTTPS"));
-}
-
-// A user may name an endpoint twice. A single name counts as several machines, so that one member with a wrong
-// certificate does not end a call.
-size_t count_machines(const std::vector<env::Address>& endpoints) {
-  if (endpoints.size() == 1) return env::attempts_for(endpoints);
-  std::set<std::string> texts;
-  for (const env::Address& endpoint : endpoints) texts.insert(endpoint.text());
-  return texts.size();
-}
-
 }  // namespace
 
 Channel::Channel(env::Loop& loop, env::Network& network, Rng rng)
-    : loop_(loop), network_(network), rng_(std::move(rng)) {}
+    : loop_(loop), connector_(loop, network, std::move(rng), *this) {}
 
 Channel::~Channel() {
   for (const auto& [key, call] : calls_) loop_.cancel(call.timer);
@@ -51,9 +32,12 @@ Channel::~Channel() {
 }
 
 void Channel::set_endpoints(std::vector<env::Address> endpoints, Choice choice) {
-  endpoints_ = std::move(endpoints);
-  choice_ = choice;
-  next_endpoint_ = 0;
+  connector_.set_endpoints(std::move(endpoints), choice);
+}
+
+std::string Channel::with_problem(std::string error) const {
+  if (!connector_.problem().empty()) error += ": " + connector_.problem();
+  return error;
 }
 
 // ---- Calls --------------------------------------------------------------------------------------
@@ -103,7 +87,9 @@ void Channel::on_timeout(StreamKey key) {
   call.timer = 0;
   const bool sent = call.started();
   if (sent) grpc_->abandon(call.stream);
-  end(key, {.outcome = sent ? RpcOutcome::Lost : RpcOutcome::NotSent, .error = kNoAnswerInTime, .message = {}});
+  end(key, {.outcome = sent ? RpcOutcome::Lost : RpcOutcome::NotSent,
+            .error = with_problem(kNoAnswerInTime),
+            .message = {}});
   flush();
   if (is_leaving()) disconnect_if_finished();
 }
@@ -160,7 +146,9 @@ void Channel::start(StreamKey key, Call& call) {
   if (call.unary) headers.emplace_back("grpc-timeout", grpc_timeout_text(call.deadline - now));
   call.stream =
       call.unary || call.download ? grpc_->call(call.path, call.request, headers) : grpc_->start(call.path, headers);
+  call.sent = now;
   started_.emplace(call.stream, key);
+  if (call.unary) check_connection_by(now + PingSchedule::kEarliestPing);
   for (const std::string& message : std::exchange(call.queued, {})) grpc_->send(call.stream, message);
 }
 
@@ -183,54 +171,35 @@ std::vector<Channel::StreamKey> Channel::keys() const {
 // ---- The connection -----------------------------------------------------------------------------
 
 void Channel::connect() {
-  if (connection_ != nullptr || connecting_ || shut_down_) return;
-  CHECK(!endpoints_.empty(), "the client has no endpoints");
-  connecting_ = true;
-  endpoint_ =
-      endpoints_[choice_ == Choice::InTurn ? next_endpoint_ % endpoints_.size() : rng_.below(endpoints_.size())];
-  machine_ = endpoints_.size() == 1 ? std::to_string(next_endpoint_ % count_machines(endpoints_)) : endpoint_.text();
-  ++next_endpoint_;
-  network_.connect(loop_, endpoint_, kConnectTimeout,
-                   guard_.wrap([this, attempt = ++attempt_](Result<std::unique_ptr<env::Connection>> connection) {
-                     if (attempt == attempt_) on_connected(std::move(connection));
-                   }));
+  if (connector_.is_active() || shut_down_) return;
+  ++attempt_;
+  connector_.start();
 }
 
-void Channel::on_connected(Result<std::unique_ptr<env::Connection>> connection) {
-  connecting_ = false;
-  if (!connection) {
-    const std::string& reason = connection.error().message;
-    if (env::is_tls_rejection(reason)) return on_rejected(reason);
-    rejections_.on_unreachable(machine_);
-    return disconnect(Unsent::Fail, reason);
-  }
-  answered_ = false;
-  connection_ = std::move(*connection);
-  grpc_ = std::make_unique<wire::GrpcClientConnection>();
-  connection_->start(*this);
+void Channel::on_connected(std::unique_ptr<env::Connection> connection,
+                           std::unique_ptr<wire::GrpcClientConnection> grpc) {
+  connection_ = std::move(connection);
+  grpc_ = std::move(grpc);
+  pings_.begin(keep_alive_, connector_.has_choice(), loop_.now());
+  check_connection_by(loop_.now() + keep_alive_);
   for (auto& [key, call] : calls_) start(key, call);
   flush();
-  last_received_ = loop_.now();
-  pinged_ = false;
-  if (keep_alive_ > Duration(0)) watch_connection();
+}
+
+void Channel::on_not_connected(const std::string& reason, bool is_final) {
+  drop_connection();
+  for (const StreamKey key : keys()) {
+    end(key, {.outcome = RpcOutcome::NotSent, .error = reason, .message = {}, .rejected = is_final});
+  }
 }
 
 void Channel::on_bytes(std::string_view bytes) {
-  if (!answered_) {
-    if (demands_tls(bytes)) {
-      return on_rejected(env::tls_rejection(endpoint_.text() + ": it requires TLS",
-                                            "use a context, or https:// and the authority (cacert)"));
-    }
-    answered_ = true;
-    rejections_.on_accepted();
-  }
-  last_received_ = loop_.now();
-  pinged_ = false;
+  pings_.on_bytes(loop_.now());
   received_bytes_ += bytes.size();
   const bool valid = grpc_->on_bytes(bytes);
   if (!valid) on_protocol_error();
   deliver_all();
-  if (!valid) return disconnect(Unsent::Retry, "the server violated the protocol");
+  if (!valid) return disconnect("the server violated the protocol");
   flush();
   if (is_leaving()) disconnect_if_finished();
 }
@@ -241,52 +210,65 @@ void Channel::disconnect_if_finished() {
   for (const auto& [key, call] : calls_) {
     if (call.unary && call.started()) return;
   }
-  disconnect(Unsent::Retry, leaves_ ? "the client closed the connection" : "the server is stopping");
+  disconnect(leaves_ ? "the client closed the connection" : "the server is stopping");
 }
 
-void Channel::watch_connection() {
-  const Instant from = pinged_ || calls_.empty() ? loop_.now() : last_received_;
-  keep_alive_timer_ = loop_.call_at(from + keep_alive_, [this] { check_connection(); });
+void Channel::check_connection_by(Instant when) {
+  if (keep_alive_ == Duration::zero() || next_check_ <= when) return;
+  loop_.cancel(keep_alive_timer_);
+  next_check_ = when;
+  keep_alive_timer_ = loop_.call_at(when, [this] { check_connection(); });
+}
+
+PingSchedule::OpenCalls Channel::open_calls() const {
+  PingSchedule::OpenCalls open;
+  for (const auto& [key, call] : calls_) {
+    open.has_download |= call.download;
+    if (!call.unary || !call.started()) continue;
+    open.oldest_request = std::min(open.oldest_request.value_or(call.sent), call.sent);
+    open.request_bytes += call.request.size();
+  }
+  return open;
 }
 
 void Channel::check_connection() {
+  const Instant now = loop_.now();
+  const bool is_late = now - next_check_ >= kLateTimer;
   keep_alive_timer_ = 0;
-  if (loop_.now() - last_received_ >= keep_alive_ && !calls_.empty()) {
-    if (pinged_) return disconnect(Unsent::Retry, "the server does not answer");
-    pinged_ = true;
+  next_check_ = Instant::never();
+  // Servers reject pings without an open call.
+  if (calls_.empty()) return check_connection_by(now + keep_alive_);
+  const PingSchedule::OpenCalls open = open_calls();
+  if (now < pings_.due(open)) return check_connection_by(pings_.due(open));
+  if (!pings_.awaits_answer()) {
+    pings_.on_ping(open, now);
     grpc_->ping();
     flush();
+  } else if (is_late) {
+    pings_.on_pause(now);
+  } else {
+    pings_.on_timeout(now);
+    return disconnect("the server does not answer");
   }
-  watch_connection();
+  // The next ping can be due before the end of this wait, if the answer comes at once.
+  check_connection_by(std::min(pings_.due(open), now + keep_alive_));
 }
 
 void Channel::on_closed(std::string_view reason) {
-  std::string text(reason);
-  if (!answered_ && env::is_tls_rejection(text)) return on_rejected(endpoint_.text() + ": " + text);
-  // etcd's TLS port closes a plain connection without an answer. So does a proxy whose servers are down.
-  if (!answered_ && !connection_->peer().encrypted) text += " before any answer; a port with TLS needs https://";
+  const std::string text(reason);
   deliver_all();
-  disconnect(Unsent::Retry, text);
-}
-
-void Channel::on_rejected(const std::string& reason) {
-  rejections_.on_rejected(machine_, loop_.now());
-  const bool is_final = rejections_.are_final(count_machines(endpoints_), loop_.now());
-  drop_connection();
-  for (const StreamKey key : keys()) {
-    end(key, {.outcome = RpcOutcome::NotSent, .error = reason, .message = {}, .rejected = is_final});
-  }
+  disconnect(text);
 }
 
 void Channel::drop_connection() {
-  if (connection_ != nullptr && !answered_) rejections_.on_dropped(machine_);
   ++attempt_;
-  connecting_ = false;
   leaves_ = false;
   connection_.reset();
   grpc_.reset();
+  connector_.drop();
   started_.clear();
   loop_.cancel(std::exchange(keep_alive_timer_, 0));
+  next_check_ = Instant::never();
 }
 
 void Channel::flush() {
@@ -300,7 +282,7 @@ void Channel::flush() {
 
 void Channel::reconnect() {
   loop_.post(guard_.wrap([this, attempt = attempt_] {
-    if (attempt == attempt_) disconnect(Unsent::Retry, "the client closed the connection");
+    if (attempt == attempt_) disconnect("the client closed the connection");
   }));
 }
 
@@ -316,15 +298,14 @@ void Channel::shut_down() {
   reconnect();
 }
 
-// Ends all calls that were sent on the connection. Unsent calls wait for the next connection or fail, depending on
-// `unsent`.
-void Channel::disconnect(Unsent unsent, const std::string& reason) {
+// Ends all calls that were sent on the connection. Unsent calls wait for the next connection.
+void Channel::disconnect(const std::string& reason) {
   drop_connection();
   for (const StreamKey key : keys()) {
     const auto found = calls_.find(key);
     if (found == calls_.end()) continue;
     const bool sent = found->second.started();
-    if (!sent && unsent == Unsent::Retry && !shut_down_) {
+    if (!sent && !shut_down_) {
       loop_.post(guard_.wrap([this] { connect(); }));
     } else {
       end(key, {.outcome = sent ? RpcOutcome::Lost : RpcOutcome::NotSent, .error = reason, .message = {}});
@@ -344,6 +325,8 @@ void Channel::deliver_all() {
 void Channel::deliver(StreamKey key) {
   Call& call = calls_.at(key);
   const auto messages = call.unary ? std::vector<std::string>() : grpc_->take_messages(call.stream);
+  messages.empty() ? pings_.on_response() : pings_.on_stream_message();
+  check_connection_by(loop_.now() + PingSchedule::kEarliestPing);
   for (const std::string& message : messages) {
     // The callback may close the stream, which destroys `call`.
     auto on_message = std::move(call.on_message);
@@ -364,6 +347,7 @@ void Channel::deliver(StreamKey key) {
   }
   // The server's timer for grpc-timeout can run before the timer of the call.
   if (result.status == wire::GrpcStatus::DeadlineExceeded) result = {.error = kNoAnswerInTime, .message = {}};
+  if (result.ok()) connector_.on_served();
   grpc_->forget(call.stream);
   end(key, std::move(result));
 }

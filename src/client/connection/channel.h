@@ -11,7 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "client/connection/rejections.h"
+#include "client/connection/connector.h"
+#include "client/connection/ping_schedule.h"
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
 #include "foundation/base/result.h"
@@ -44,7 +45,7 @@ struct RpcResult {
 
 // All calls and callbacks run on the loop. A callback never runs inside the call that started the operation, and must
 // not destroy the channel.
-class Channel : private env::ConnectionHandler {
+class Channel : private Connector::Owner {
  public:
   // `loop` and `network` must outlive the channel. `rng` chooses among the endpoints.
   Channel(env::Loop& loop, env::Network& network, Rng rng);
@@ -53,19 +54,20 @@ class Channel : private env::ConnectionHandler {
   Channel(const Channel&) = delete;
   Channel& operator=(const Channel&) = delete;
 
-  // How the channel chooses the endpoint of a connection.
-  enum class Choice : uint8_t {
-    Random,
-    InTurn,  // round robin
-  };
+  using Choice = Connector::Choice;
   // Sets the addresses for the next connection; an existing connection stays. Must be called with at least one address
   // before the first call.
   void set_endpoints(std::vector<env::Address> endpoints, Choice choice = Choice::Random);
+  // Lets the channel avoid the addresses that have failed for other clients. `failures` must outlive the channel.
+  void share_failures(env::FailedAddresses& failures) { connector_.share_failures(failures); }
   // Enables pings while a call is open. The channel pings a server that was silent for `span`, and closes the
-  // connection after another `span` of silence. The default 0 disables pings. Servers reject intervals below 5 s.
+  // connection after another `span` of silence; both sooner if there is another member (PingSchedule). The default 0
+  // disables pings. Servers reject intervals below 5 s.
   void set_keep_alive(Duration span) { keep_alive_ = span; }
   // The address of the last connection or attempt. Its host is empty before the first one.
-  const env::Address& endpoint() const { return endpoint_; }
+  const env::Address& endpoint() const { return connector_.endpoint(); }
+  // Returns `error`, followed by the reason why the channel has no connection, if there is one.
+  std::string with_problem(std::string error) const;
   bool connected() const { return connection_ != nullptr; }
 
   // On a narrow link, an answer waits behind the events that the server has sent before. A new connection would only
@@ -120,6 +122,7 @@ class Channel : private env::ConnectionHandler {
     bool unary = true;
     bool download = false;
     wire::StreamId stream{0};  // 0: not started
+    Instant sent{};            // when the call was started
     env::TimerId timer = 0;
     Function<void(std::string_view)> on_message;
     Function<void(RpcResult)> done;
@@ -135,7 +138,9 @@ class Channel : private env::ConnectionHandler {
   std::vector<StreamKey> keys() const;
 
   void connect();
-  void on_connected(Result<std::unique_ptr<env::Connection>> connection);
+  void on_connected(std::unique_ptr<env::Connection> connection,
+                    std::unique_ptr<wire::GrpcClientConnection> grpc) override;
+  void on_not_connected(const std::string& reason, bool is_final) override;
   void on_bytes(std::string_view bytes) override;
   void on_closed(std::string_view reason) override;
   // Called when the server violates HTTP/2 or gRPC, before the connection is closed.
@@ -143,39 +148,29 @@ class Channel : private env::ConnectionHandler {
   void deliver_all();
   void deliver(StreamKey key);
   void flush();
-  void watch_connection();
+  // Lets check_connection() run at `when` at the latest.
+  void check_connection_by(Instant when);
+  PingSchedule::OpenCalls open_calls() const;
   void check_connection();
   void disconnect_if_finished();
-  enum class Unsent : uint8_t { Retry, Fail };
-  void disconnect(Unsent unsent, const std::string& reason);
-  // Closes a connection on which TLS has failed, and ends all calls as NotSent.
-  void on_rejected(const std::string& reason);
+  void disconnect(const std::string& reason);
   // Drops the connection or the attempt to connect, without ending calls.
   void drop_connection();
 
   env::Loop& loop_;
-  env::Network& network_;
-  Rng rng_;
-  std::vector<env::Address> endpoints_;
-  Choice choice_ = Choice::Random;
-  size_t next_endpoint_ = 0;  // counts the attempts to connect
-  env::Address endpoint_;
-  std::string machine_;  // identifies endpoint_ for rejections_
+  Connector connector_;
   Headers common_headers_;
   std::unique_ptr<wire::GrpcClientConnection> grpc_;  // exists as long as connection_
   std::unique_ptr<env::Connection> connection_;
-  bool connecting_ = false;
-  bool leaves_ = false;    // leave() was called for connection_
-  bool answered_ = false;  // the server has sent bytes on connection_
-  Rejections rejections_;
+  bool leaves_ = false;  // leave() was called for connection_
   bool shut_down_ = false;
   bool extends_timeouts_ = false;
   uint64_t received_bytes_ = 0;  // over all connections
   Duration keep_alive_{};
-  env::TimerId keep_alive_timer_ = 0;  // runs as long as the connection exists
-  Instant last_received_;              // when the server last sent bytes
-  bool pinged_ = false;                // a ping was sent after last_received_
-  uint64_t attempt_ = 0;  // number of the current attempt to connect; the results of earlier ones are ignored
+  PingSchedule pings_;
+  env::TimerId keep_alive_timer_ = 0;      // runs as long as the connection exists
+  Instant next_check_ = Instant::never();  // when that timer is due
+  uint64_t attempt_ = 0;                   // changes with each attempt to connect, and with the end of a connection
   std::map<StreamKey, Call> calls_;
   std::map<wire::StreamId, StreamKey> started_;  // the calls that use the connection
   StreamKey last_key_ = 0;

@@ -36,7 +36,7 @@ void Login::wait(Duration timeout, Function<void(Result<>)> done) {
   const uint64_t wait = ++last_wait_;
   waits_.emplace(wait, std::move(done));
   loop_.call_at(loop_.now() + timeout, guard_.wrap([this, wait] {
-    end_wait(wait, Error{Code::Unavailable, "no server has checked the password in time"});
+    end_wait(wait, Error{Code::Unavailable, channel_.with_problem("no server has checked the password in time")});
   }));
   ask();
 }

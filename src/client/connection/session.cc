@@ -148,7 +148,7 @@ void Session::extend(Instant sent, int64_t ttl) {
   deadline_ = (planted(Bug::DeadlineFromAnswer) ? loop.now() : sent) + usable(ttl);
   loop.cancel(loss_timer_);
   loss_timer_ = loop.call_at(deadline_, [this] { lose(Revoke::Yes); });
-  set_timer(std::max(loop.now(), sent + span_of(ttl) / 3), &Session::keep_alive);
+  set_timer(std::max(loop.now(), sent + span_of(ttl) / api_.renewals_per_ttl_), &Session::keep_alive);
 }
 
 // Revokes a lease that may still exist, so that other sessions need not wait for its expiry.

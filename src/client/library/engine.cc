@@ -9,6 +9,7 @@
 
 #include "client/library/engines.h"
 #include "client/library/signals_blocked.h"
+#include "foundation/os/address_order.h"
 #include "foundation/os/fork_delay.h"
 #include "foundation/os/machine.h"
 #include "witan/wait.h"
@@ -54,6 +55,7 @@ Engine::Engine(Result<ClientConfig> config, Duration timeout) : process_(::getpi
   loop_->loop().post([this, config = std::move(config).value()]() mutable {
     Rng rng(os::random_seed());
     channel_ = std::make_unique<client::Channel>(*boot_loop_, *boot_network_, rng.fork("channel"));
+    channel_->share_failures(os::failed_addresses());
     api_ = std::make_unique<client::Api>(*boot_loop_, *channel_, std::move(config.endpoints), rng.fork("api"));
     if (config.user) api_->set_user(*std::move(config.user));
   });

@@ -1,8 +1,9 @@
 // The rules for a host name that stands for several members.
 //
-// Network::connect() resolves the name for each connection, and begins at the name's next address. So a client passes a
-// useless member by connecting to the name again, up to attempts_for() times. A client that needs several connections
-// stays with a good member through at_same_machine(). The host always remains the name, which TLS therefore verifies.
+// Network::connect() resolves the name for each connection, and begins at another address than the last time. So a
+// client passes a useless member by connecting to the name again, up to attempts_for() times. A client that needs
+// several connections stays with a good member through at_same_machine(). The host always remains the name, which TLS
+// therefore verifies.
 #pragma once
 
 #include <cstddef>
@@ -12,6 +13,10 @@
 #include "foundation/env/network.h"
 
 namespace witan::env {
+
+// A member that cannot serve refuses new connections for at most 3 s, and without a quorum all members may do so at
+// once. So a client repeats refused connections for this time, before it reports that no member runs.
+inline constexpr Duration kOutwaitRefusal = milliseconds(3500);
 
 // False for an IP address, for localhost and for a Unix socket.
 bool may_name_several(const Address& address);

@@ -13,7 +13,11 @@
 #include "foundation/env/shared_name.h"
 #include "foundation/http/blocking_exchange.h"
 #include "foundation/http/consul_error.h"
+#include "foundation/os/address_order.h"
+#include "foundation/os/boot_time.h"
+#include "foundation/os/name_service.h"
 #include "foundation/os/network.h"
+#include "foundation/os/pause.h"
 #include "foundation/wire/consul_refusal.h"
 #include "foundation/wire/json.h"
 #include "foundation/wire/url.h"
@@ -25,6 +29,7 @@ constexpr size_t kMaxConsulAnswer = size_t{1} << 30;
 
 // A server that drops packets delays each request by this time, if the list has a further server.
 constexpr Duration kFailoverTimeout = seconds(2);
+constexpr Duration kPauseAfterRefusal = milliseconds(250);
 
 Result<bool> check_size(std::string_view /*piece*/, const wire::Http1Answer& answer) {
   if (answer.body.size() > kMaxConsulAnswer) return fail(Code::Unknown, "the answer is larger than 1 GiB");
@@ -36,50 +41,38 @@ struct ConsulTimeouts {
   Duration answer;
 };
 
-// Afterwards, `server` prefers the machine that has taken the connection. Errors: those of Exchange.
-Result<wire::Http1Answer> send_to(const ConsulClient& client, env::Address& server, wire::Http1Call& call,
-                                  ConsulTimeouts timeouts) {
+struct ConsulAttempt {
+  Result<wire::Http1Answer> answer;  // errors: those of Exchange
+  bool is_refused = false;           // no process listens
+};
+
+// Afterwards, `server` prefers the machine that has taken the connection.
+ConsulAttempt send_to(const ConsulClient& client, env::Address& server, wire::Http1Call& call,
+                      ConsulTimeouts timeouts) {
   call.url.authority = server.text();
-  const Blob request(TRY(wire::encode_http1_call(call)));
+  const Result<std::string> request = wire::encode_http1_call(call);
+  if (!request) return {request.error()};
   os::Network network;
   os::Loop loop("consul");
+  std::string remote;
+  bool is_refused = false;
   const auto connect = [&](env::Dialer::Done done) {
-    auto on_connected = [&server, done = std::move(done)](Result<std::unique_ptr<env::Connection>> made) mutable {
+    auto on_connected = [&, done = std::move(done)](Result<std::unique_ptr<env::Connection>> made) mutable {
+      is_refused = !made && made.error().code == Code::Refused;
+      if (made) remote = (*made)->peer().remote;
       if (made) server = env::at_same_machine(server, (*made)->peer());
       done(std::move(made));
     };
     client.tls.connect(network, loop, server, timeouts.connection, std::move(on_connected));
   };
-  return run_exchange(loop, {.request = request, .timeout = timeouts.answer, .has_enough = check_size}, client.stop,
-                      connect);
-}
-
-// Only a request that was not sent goes to the next server, so that no write is applied twice.
-Result<wire::Http1Answer> send_to_any(const ConsulClient& client, wire::Http1Call& call, Duration timeout) {
-  std::string errors;
-  const size_t attempts = env::attempts_for(client.servers);
-  for (size_t attempt = 0; attempt < attempts; ++attempt) {
-    env::Address server = client.servers[attempt % client.servers.size()];
-    const Duration connect_timeout = attempt + 1 == attempts ? client.timeout : kFailoverTimeout;
-    Result<wire::Http1Answer> answer = send_to(client, server, call, {connect_timeout, timeout});
-    if (answer) return answer;
-    if (!errors.contains(answer.error().message)) errors += (errors.empty() ? "" : "; ") + answer.error().message;
-    if (answer.error().code != Code::Unavailable) break;
+  Result<wire::Http1Answer> answer = run_exchange(
+      loop, {.request = Blob(*request), .timeout = timeouts.answer, .has_enough = check_size}, client.stop, connect);
+  // A refusal is not recorded, because it costs the next request no time.
+  if (!answer && !is_refused && !client.stop.stop_requested()) {
+    os::failed_addresses().add(server.text());
+    if (!remote.empty()) os::failed_addresses().add(remote);
   }
-  return fail(Code::Unknown, errors);
-}
-
-// The question comes before the request, because a write to a member that hangs would have an unknown outcome, and
-// because a member without a leader keeps a request for seconds. The route needs no token.
-std::optional<env::Address> find_server_with_leader(const ConsulClient& client) {
-  wire::Http1Call question{.method = "GET", .url = {.target = "/v1/status/leader"}};
-  const Duration timeout = std::min(client.timeout, kFailoverTimeout);
-  for (size_t attempt = 0; attempt < env::attempts_for(client.servers); ++attempt) {
-    env::Address server = client.servers[attempt % client.servers.size()];
-    const Result<wire::Http1Answer> answer = send_to(client, server, question, {timeout, timeout});
-    if (answer && answer->status < 500 && !answer->body.starts_with(R"("")")) return server;
-  }
-  return std::nullopt;
+  return {std::move(answer), is_refused};
 }
 
 // True for a request such as `consul leave`, which must not go to a healthy server in place of the named one.
@@ -87,6 +80,75 @@ bool is_about_the_server(std::string_view target) {
   constexpr std::string_view kRoutes[] = {"/v1/agent/leave", "/v1/agent/reload", "/v1/agent/maintenance",
                                           "/v1/agent/token/", "/v1/agent/join/"};
   return std::ranges::any_of(kRoutes, [&](std::string_view route) { return target.starts_with(route); });
+}
+
+// Returns the servers in the order in which a request tries them. A request about the server keeps the given order, and
+// begins at the lowest address of a name, so that two commands mean the same member.
+std::vector<env::Address> servers_for(const ConsulClient& client, std::string_view target) {
+  std::vector<env::Address> servers = client.servers;
+  if (servers.empty()) return servers;
+  if (!is_about_the_server(target)) {
+    std::ranges::rotate(servers, servers.begin() + static_cast<ptrdiff_t>(client.first % servers.size()));
+    std::vector<env::Address> failed;
+    for (const env::Address& one : std::exchange(servers, {}))
+      (os::failed_addresses().failed_at(one.text()) ? failed : servers).push_back(one);
+    servers.insert(servers.end(), failed.begin(), failed.end());
+  } else if (env::may_name_several(servers.front())) {
+    const std::vector<std::string> hosts = os::addresses_of_host(servers.front().host);
+    const auto rank = [&](const std::string& one) {
+      return std::pair(one.contains(':') != hosts[0].contains(':'), one);
+    };
+    if (!hosts.empty()) servers.front().preferred = std::ranges::min(hosts, {}, rank);
+  }
+  return servers;
+}
+
+// Only a request that was not sent goes to the next server, so that no write is applied twice. The result is refused if
+// any server has refused, and none has got the request.
+ConsulAttempt try_each_server(const ConsulClient& client, wire::Http1Call& call, Duration timeout) {
+  std::string errors;
+  bool is_refused = false;
+  const std::vector<env::Address> servers = servers_for(client, call.url.target);
+  const size_t attempts = env::attempts_for(servers);
+  for (size_t attempt = 0; attempt < attempts; ++attempt) {
+    env::Address server = servers[attempt % servers.size()];
+    if (attempt > 0) server.preferred.clear();
+    const Duration connect_timeout = attempt + 1 == attempts && !is_refused ? client.timeout : kFailoverTimeout;
+    ConsulAttempt made = send_to(client, server, call, {connect_timeout, timeout});
+    if (made.answer) return made;
+    const Error& error = made.answer.error();
+    if (!errors.contains(error.message)) errors += (errors.empty() ? "" : "; ") + error.message;
+    if (error.code != Code::Unavailable) return {fail(Code::Unknown, errors)};
+    is_refused |= made.is_refused;
+  }
+  return {fail(Code::Unknown, errors), is_refused};
+}
+
+// An agent or a development server on this machine never refuses for a while, so its absence is reported at once.
+Result<wire::Http1Answer> send_to_any(const ConsulClient& client, wire::Http1Call& call, Duration timeout) {
+  const bool is_local = client.servers.size() == 1 && client.servers.front().is_loopback();
+  const Instant end = os::boot_now() + (is_local ? Duration::zero() : std::min(client.timeout, env::kOutwaitRefusal));
+  for (;;) {
+    const bool is_last = os::boot_now() >= end;
+    ConsulAttempt made = try_each_server(client, call, timeout);
+    if (!made.is_refused || is_last) return std::move(made.answer);
+    const bool goes_on = os::pause_for(kPauseAfterRefusal, client.stop);
+    if (!goes_on) return std::move(made.answer);
+  }
+}
+
+// The question comes before the request, because a write to a member that hangs would have an unknown outcome, and
+// because a member without a leader keeps a request for seconds. The route needs no token.
+std::optional<env::Address> find_server_with_leader(const ConsulClient& client) {
+  wire::Http1Call question{.method = "GET", .url = {.target = "/v1/status/leader"}};
+  const Duration timeout = std::min(client.timeout, kFailoverTimeout);
+  const std::vector<env::Address> servers = servers_for(client, question.url.target);
+  for (size_t attempt = 0; attempt < env::attempts_for(servers); ++attempt) {
+    env::Address server = servers[attempt % servers.size()];
+    const Result<wire::Http1Answer> answer = send_to(client, server, question, {timeout, timeout}).answer;
+    if (answer && answer->status < 500 && !answer->body.starts_with(R"("")")) return server;
+  }
+  return std::nullopt;
 }
 
 bool is_certainly_not_applied(const Result<wire::Http1Answer>& answer) {
@@ -97,7 +159,7 @@ bool is_certainly_not_applied(const Result<wire::Http1Answer>& answer) {
 // Sends the request to `server`, and keeps that server for later requests unless it fails or has lost its leader.
 Result<wire::Http1Answer> send_and_judge(const ConsulClient& client, env::Address server, wire::Http1Call& call,
                                          Duration timeout) {
-  Result<wire::Http1Answer> answer = send_to(client, server, call, {kFailoverTimeout, timeout});
+  Result<wire::Http1Answer> answer = send_to(client, server, call, {kFailoverTimeout, timeout}).answer;
   const bool is_good = answer && answer->status < 500 && !is_certainly_not_applied(answer) &&
                        answer->header("x-consul-knownleader") != "false";
   client.chosen->set(is_good ? std::optional(server) : std::nullopt);

@@ -61,6 +61,7 @@ struct ConsulClient {
   // Requests go to the first server that has a leader, until that server fails; or else to the first server that
   // accepts the connection. A name stands for all its addresses.
   std::vector<env::Address> servers;
+  size_t first = 0;  // the list begins at this index, modulo its size
   std::string datacenter;
   std::string token;
   bool stale = false;

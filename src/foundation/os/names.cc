@@ -1,6 +1,7 @@
 #include "foundation/os/names.h"
 
 #include <netdb.h>
+#include <resolv.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -15,6 +16,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 
+#include "foundation/os/boot_time.h"
 #include "foundation/os/fork_delay.h"
 #include "foundation/os/loop_impl.h"
 #include "foundation/os/network.h"
@@ -38,10 +40,7 @@ boost::system::error_code try_to_bind(const std::string& address) {
 
 bool is_ours(const std::string& address) { return !try_to_bind(address); }
 
-}  // namespace
-
-Result<Addresses> look_up_host(const std::string& host) {
-  const ForkDelay delay;
+Result<Addresses> ask_resolver(const std::string& host) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
@@ -57,6 +56,26 @@ Result<Addresses> look_up_host(const std::string& host) {
   }
   if (out.empty()) return fail(Code::NotFound, "the name has no address");
   return out;
+}
+
+}  // namespace
+
+// By default, the resolver waits 5 s for a silent nameserver before it asks the next one, which is the whole timeout of
+// a client's request. So the first round gives each nameserver only a second. If that round fails after such a wait,
+// a second round has the system's settings, because a nameserver may only be slow. `_res` belongs to this thread.
+Result<Addresses> look_up_host(const std::string& host) {
+  constexpr int kQuickTimeoutS = 1;
+  const ForkDelay delay;
+  if (::res_init() != 0 || _res.retrans <= kQuickTimeoutS) return ask_resolver(host);
+  const int timeout_s = std::exchange(_res.retrans, kQuickTimeoutS);
+  const int rounds = std::exchange(_res.retry, 1);
+  const Instant begun = boot_now();
+  Result<Addresses> found = ask_resolver(host);
+  _res.retrans = timeout_s;
+  _res.retry = rounds;
+  const bool may_be_early =
+      !found && (boot_now() - begun >= milliseconds(900) || found.error().message == ::gai_strerror(EAI_AGAIN));
+  return may_be_early ? ask_resolver(host) : found;
 }
 
 struct Names::State {

@@ -13,7 +13,8 @@ namespace witan::os {
 
 using Addresses = std::vector<std::string>;  // as text: "127.0.0.1", "fe80::1%eth0"
 
-// Asks the system's resolver. Blocks until it answers: half a minute and more if a DNS server is silent.
+// Asks the system's resolver. Blocks until it answers: a second for each silent DNS server before one that answers,
+// and half a minute and more if all are silent.
 Result<Addresses> look_up_host(const std::string& host);
 
 struct NamesOptions {

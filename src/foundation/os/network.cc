@@ -1,8 +1,6 @@
 #include "foundation/os/network.h"
 
 #include <algorithm>
-#include <array>
-#include <atomic>
 #include <list>
 #include <utility>
 #include <vector>
@@ -11,6 +9,7 @@
 #include <boost/asio/ip/tcp.hpp>
 
 #include "foundation/base/check.h"
+#include "foundation/os/address_order.h"
 #include "foundation/os/descriptor.h"
 #include "foundation/os/fork_closing.h"
 #include "foundation/os/listener.h"
@@ -59,6 +58,7 @@ struct Attempt {
   std::list<tcp::endpoint> untried;
   std::list<tcp::socket> sockets;  // that are connecting
   bool found = false;              // the host's addresses are known, and connecting has begun
+  bool has_choice = false;         // the host has several addresses
   env::TimerId timer = 0;
   env::TimerId head_start = 0;
   Duration next_head_start = kAddressHeadStart;
@@ -69,6 +69,9 @@ using AttemptRef = std::shared_ptr<Attempt>;
 void try_next_address(const AttemptRef& attempt) {
   Loop& loop = attempt->loop;
   const auto socket = attempt->sockets.emplace(attempt->sockets.end(), loop.impl().context);
+  const std::string address =
+      env::Address{attempt->untried.front().address().to_string(), attempt->address.port}.text();
+  if (attempt->has_choice) note_attempt(address);
   const ForkClosing closing(attempt->options.closes_in_children);
   socket->async_connect(attempt->untried.front(), [attempt, socket](const error_code& result) {
     const Loop::Impl::Turn turn(attempt->loop.impl());
@@ -87,34 +90,20 @@ void try_next_address(const AttemptRef& attempt) {
   loop.cancel(std::exchange(attempt->head_start, 0));
   if (attempt->untried.empty()) return;
   const Duration head_start = std::exchange(attempt->next_head_start, kAddressHeadStart);
-  attempt->head_start = loop.call_at(loop.now() + head_start, [attempt] {
+  attempt->head_start = loop.call_at(loop.now() + head_start, [attempt, address] {
     attempt->head_start = 0;
+    failed_addresses().add(address);  // a refusal is not recorded, because it costs the next client no time
     try_next_address(attempt);
   });
 }
 
-// Each connection of the process to a name begins at the next address, because a machine may accept connections and
-// still be useless. The protocol that the system prefers stays in front. The addresses are sorted first, because DNS
-// may rotate them, too.
-void take_turns(Addresses& addresses, const env::Address& name) {
-  static std::array<std::atomic<size_t>, 64> turns;  // names with the same hash share a count
-  const bool prefers_v6 = addresses.front().contains(':');
-  const auto others = std::ranges::partition(addresses, [&](const std::string& one) {
-                        return one.contains(':') == prefers_v6;
-                      }).begin();
-  std::sort(addresses.begin(), others);
-  const size_t turn = turns[std::hash<std::string>()(name.text()) % turns.size()]++;
-  std::rotate(addresses.begin(), addresses.begin() + static_cast<ptrdiff_t>(turn) % (others - addresses.begin()),
-              others);
-}
-
 void connect_to(const AttemptRef& attempt, Addresses addresses) {
   if (std::exchange(attempt->found, true)) return;
+  attempt->has_choice = addresses.size() > 1;
+  sort_for_connecting(addresses, attempt->address.port);
   if (const auto preferred = std::ranges::find(addresses, attempt->address.preferred); preferred != addresses.end()) {
-    std::ranges::rotate(addresses, preferred);
+    std::rotate(addresses.begin(), preferred, preferred + 1);
     attempt->next_head_start = kPreferredHeadStart;
-  } else if (addresses.size() > 1) {
-    take_turns(addresses, attempt->address);
   }
   for (const std::string& text : addresses) {
     error_code wrong;

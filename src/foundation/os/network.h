@@ -35,6 +35,8 @@ struct NetworkOptions {
   // Descriptors that listeners leave free. A new connection that would need one of them is closed at once, because a
   // member that cannot open the next file of its log stops. 0: listeners may use all descriptors.
   size_t spare_descriptors = 0;
+  // Listeners still use a few of the spare descriptors for probes, scrapes and `witan status` (operator_reserve.h).
+  bool keeps_operator_reserve = false;
   // If a look-up takes longer, the addresses of the last successful look-up are used.
   Duration stale_names_after = milliseconds(250);
   // Resolves a host name to addresses as text. May block, and is called on many threads. Default: the system's
@@ -60,7 +62,7 @@ class Names;
 // connect() fails with Timeout after `timeout`, name resolution included; with Refused if no process listens at the
 // address; with Unavailable if the address cannot be reached; with NotFound if the name has no address. Each message
 // names the address. If a name cannot be resolved within `stale_names_after`, its last known addresses are used.
-// All addresses of a name are tried, and the first connection wins.
+// All addresses of a name are tried, in the order of address_order.h, and the first connection wins.
 class Network final : public env::Network {
  public:
   explicit Network(NetworkOptions options = {});

@@ -3,6 +3,7 @@
 
 #include <memory>
 #include <optional>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -12,6 +13,10 @@
 #include "foundation/os/tls_policy.h"
 
 namespace witan::os {
+
+// A connection with these bytes among its first ones may use a member's reserve of descriptors (operator_reserve.h).
+// With TLS, they are a further protocol of ALPN. In plain text, they are the eight bytes of a ping of HTTP/2.
+inline constexpr std::string_view kOperatorMark = "witan-op";
 
 // Each new connection uses the present contents of the files (TlsCredentials::refresh()). Copies share their
 // credentials, and may be used on different threads.
@@ -25,6 +30,8 @@ class TlsClient {
   static Result<TlsClient> load_for_grpc(std::optional<CertificateFiles> files);
 
   bool uses_tls() const { return credentials_ != nullptr; }
+  // Adds kOperatorMark to the handshakes. Only for short connections.
+  void mark_as_operator() { policy_.protocols.emplace_back(kOperatorMark); }
   // As env::Network::connect(). `plain` must outlive the attempt.
   void connect(env::Network& plain, env::Loop& loop, const env::Address& address, Duration timeout,
                Function<void(Result<std::unique_ptr<env::Connection>>)> done) const;

@@ -65,7 +65,7 @@ struct TlsPolicy {
   bool only_tls13 = false;
   bool only_tls12 = false;
   std::string ciphers{};                 // for TLS 1.2, from cipher_list_of(); empty: OpenSSL's default
-  std::vector<std::string> protocols{};  // of ALPN; a server prefers the first, and a client offers only the first
+  std::vector<std::string> protocols{};  // of ALPN; a server prefers the first, and a client offers all
   bool accepts_plain = false;            // the first bytes of a connection select plain text or TLS
   std::string answer_to_plain{};         // otherwise sent to a client without TLS
   // Each new connection first checks the files for changes, for a process without a thread that does so.

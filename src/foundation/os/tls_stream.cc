@@ -120,8 +120,9 @@ void judge_as_go(SSL* ssl, std::string name) {
   if (!name.empty()) SSL_set_tlsext_host_name(ssl, name.c_str());
 }
 
-void offer_protocol(SSL* ssl, const std::string& name) {
-  const std::string list = static_cast<char>(name.size()) + name;
+void offer_protocols(SSL* ssl, const std::vector<std::string>& names) {
+  std::string list;
+  for (const std::string& name : names) list += static_cast<char>(name.size()) + name;
   const auto* const bytes = reinterpret_cast<const unsigned char*>(list.data());
   CHECK(SSL_set_alpn_protos(ssl, bytes, static_cast<unsigned>(list.size())) == 0);
 }
@@ -287,7 +288,8 @@ void TlsStream::make_ssl() {
     if (uses_certificates() && (role_.policy == nullptr || role_.policy->ends == TlsPolicy::Ends::ClientAndServer)) {
       role_.judges_as_go ? judge_as_go(ssl_, role_.server_name) : demand_name(ssl_, role_.server_name);
     }
-    if (uses_certificates() && !role_.protocol.empty()) offer_protocol(ssl_, role_.protocol);
+    if (uses_certificates() && !role_.protocol.empty())
+      offer_protocols(ssl_, role_.policy != nullptr ? role_.policy->protocols : std::vector{role_.protocol});
     SSL_set_connect_state(ssl_);
   } else {
     SSL_set_accept_state(ssl_);

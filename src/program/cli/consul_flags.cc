@@ -13,6 +13,7 @@
 #include "client/library/client_config.h"
 #include "foundation/os/boot_time.h"
 #include "foundation/os/input_file.h"
+#include "foundation/os/machine.h"
 #include "program/cli/connection_advice.h"
 #include "program/cli/status.h"
 #include "program/cli/terminal.h"
@@ -150,7 +151,7 @@ Result<ConsulClient> consul_client_of(const Connection& connection) {
   }
   const library::ClientConfig consul = TRY(
       library::parse_client_config(addresses, addresses.starts_with("http://") ? ClientOptions() : connection.options));
-  ConsulClient client{.servers = consul.endpoints, .token = connection.token};
+  ConsulClient client{.servers = consul.endpoints, .first = os::random_seed(), .token = connection.token};
   if (client.token.find_first_of("\r\n") != std::string::npos) return fail(Code::Invalid, "the token has a line break");
   client.tls = TRY(os::TlsClient::load(consul.certificates, {}));
   if (client.token.empty() && !connection.options.user.empty())

@@ -11,6 +11,8 @@
 
 #include <fmt/format.h>
 
+#include "client/library/access.h"
+#include "client/library/engine.h"
 #include "foundation/base/printable.h"
 #include "program/cli/actions.h"
 #include "program/cli/ending.h"
@@ -39,6 +41,11 @@ std::string host_name() {
 }
 
 Result<Holding> obtain(const Client& client, const Hold& options, const Wait& wait) {
+  // A program is stopped after 70 % of the TTL without a renewal, and a renewal at a silent member takes 25 %. So
+  // renewals after 10 % leave 35 % to reach another member, whereas the usual third would leave 12 %.
+  constexpr int kRenewalsPerTtl = 10;
+  if (!options.program.empty())
+    library::Access::engine(client)->post([](client::Api& api) { api.set_renewals_per_ttl(kRenewalsPerTtl); });
   const Session session(client, options.ttl);
   if (options.election) return Election(session, options.name).campaign(options.value.value_or(host_name()), wait);
   return Mutex(session, options.name).lock(wait);

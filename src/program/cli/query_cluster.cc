@@ -18,17 +18,17 @@
 namespace witan::cli {
 namespace {
 
-// Timeout of one round of requests.
-constexpr Duration kRoundTimeout = seconds(2);
 // The endpoints list the members, and those members may have a newer list.
 constexpr int kMostRounds = 4;
 // A member tries to connect at least every two seconds.
 constexpr Duration kLinkPatience = seconds(3);
 constexpr Duration kLinkPoll = milliseconds(250);
+constexpr Duration kRefusalPoll = milliseconds(250);
 
 // The decoded reply of one endpoint.
 struct Answer {
   MemberStatus status;
+  bool is_refused = false;  // no process listens at the address
   uint64_t cluster_id = 0;
   std::vector<etcdserverpb::Member> members;  // of the cluster; empty if the endpoint did not return them
 };
@@ -78,6 +78,7 @@ Answer decode_reply(const env::Address& address, const ServerReply& reply) {
   Answer out;
   MemberStatus& status = out.status;
   status.address = address.text();
+  out.is_refused = reply.is_refused;
   if (reply.answers.empty() || !reply.answers[kStatus].closed) {
     status.error = reply.error;
     return out;
@@ -116,7 +117,7 @@ Answer decode_reply(const env::Address& address, const ServerReply& reply) {
 }
 
 std::vector<Answer> query_round(const ClusterQuery& query, const std::vector<env::Address>& addresses) {
-  const std::vector<ServerReply> replies = query.sender.send(addresses, status_requests(query), kRoundTimeout);
+  const std::vector<ServerReply> replies = query.sender.send(addresses, status_requests(query), query.timeout);
   std::vector<Answer> out;
   for (size_t i = 0; i < replies.size(); ++i) out.push_back(decode_reply(addresses[i], replies[i]));
   return out;
@@ -169,6 +170,37 @@ std::vector<env::Address> missing_addresses(const std::vector<etcdserverpb::Memb
     }
   }
   return out;
+}
+
+// Returns the answers of the endpoints, followed by those of the further members of the first cluster that answers.
+std::vector<Answer> query_all_members(const ClusterQuery& query) {
+  std::vector<Answer> answers = query_endpoints(query);
+  const auto with_members = std::ranges::find_if(answers, [](const Answer& answer) { return !answer.members.empty(); });
+  if (with_members == answers.end()) return answers;
+  const uint64_t cluster_id = with_members->cluster_id;
+  for (int round = 1; round < kMostRounds; ++round) {
+    const std::vector<env::Address> missing = missing_addresses(newest_members(answers, cluster_id), answers);
+    if (missing.empty()) break;
+    std::ranges::move(query_round(query, missing), std::back_inserter(answers));
+  }
+  return answers;
+}
+
+// A member that refuses connections for a while looks like one that is down. The difference matters only without a
+// quorum, so a cluster that serves is reported at once. So is one that denies the request.
+std::vector<Answer> query_despite_refusals(const ClusterQuery& query) {
+  const auto is_conclusive = [](const Answer& one) { return one.status.serves() || one.status.refuses_caller; };
+  for (;; query.sender.pause(kRefusalPoll)) {
+    const bool is_last = query.sender.now() >= query.outwait_refusals_until;
+    std::vector<Answer> answers = query_all_members(query);
+    if (is_last || std::ranges::any_of(answers, is_conclusive) || std::ranges::none_of(answers, &Answer::is_refused))
+      return answers;
+  }
+}
+
+// A short --timeout also shortens this wait.
+Instant end_of_refusals(const StatusTimes& times) {
+  return times.begun + std::min(env::kOutwaitRefusal, std::min(times.timeout, env::kOutwaitRefusal) * 2);
 }
 
 // The reason why no answer is from `member`, although no request to it has failed.
@@ -245,7 +277,7 @@ void find_clusters_with_same_id(const std::vector<Answer>& answers, ClusterStatu
 // problem, because DNS may be stale.
 void find_other_clusters(const ClusterQuery& query, ClusterStatus& cluster) {
   const std::vector<env::Address> machines = further_machines(query.endpoints, cluster);
-  const std::vector<ServerReply> replies = query.sender.send(machines, status_requests(query), kRoundTimeout);
+  const std::vector<ServerReply> replies = query.sender.send(machines, status_requests(query), query.timeout);
   std::vector<Answer> answers;
   answers.reserve(replies.size());
   for (size_t i = 0; i < replies.size(); ++i) {
@@ -271,7 +303,7 @@ Result<env::Address> parse_client_url(std::string_view url) {
 }
 
 Result<std::string> token_for_status(const std::vector<env::Address>& endpoints, const os::TlsClient& tls,
-                                     std::string_view user) {
+                                     std::string_view user, StatusTimes times) {
   etcdserverpb::AuthenticateRequest login;
   const size_t colon = user.find(':');
   login.set_name(std::string(user.substr(0, colon)));
@@ -282,7 +314,12 @@ Result<std::string> token_for_status(const std::vector<env::Address>& endpoints,
   const auto is_answered = [](const ServerReply& reply) { return reply.error.empty(); };
   std::vector<ServerReply> replies;
   for (size_t round = 0; round < rounds_for(endpoints) && std::ranges::none_of(replies, is_answered); ++round) {
-    replies = sender.send(endpoints, {request}, kRoundTimeout);
+    replies = sender.send(endpoints, {request}, times.timeout);
+  }
+  while (std::ranges::none_of(replies, is_answered) && std::ranges::any_of(replies, &ServerReply::is_refused) &&
+         sender.now() < end_of_refusals(times)) {
+    sender.pause(kRefusalPoll);
+    replies = sender.send(endpoints, {request}, times.timeout);
   }
   for (const ServerReply& reply : replies) {
     if (reply.answers.empty() || !reply.answers.front().closed) continue;
@@ -296,9 +333,9 @@ Result<std::string> token_for_status(const std::vector<env::Address>& endpoints,
 }
 
 ClusterStatus query_cluster(const std::vector<env::Address>& endpoints, const os::TlsClient& tls,
-                            const std::string& token) {
+                            const std::string& token, StatusTimes times) {
   SystemSender sender(tls);
-  const ClusterQuery query{sender, endpoints, token};
+  const ClusterQuery query{sender, endpoints, token, times.timeout, end_of_refusals(times)};
   ClusterStatus cluster = query.settled();
   if (cluster.id != 0) find_other_clusters(query, cluster);
   return cluster;
@@ -327,16 +364,11 @@ ClusterStatus ClusterQuery::settled() const {
 }
 
 ClusterStatus ClusterQuery::once() const {
-  std::vector<Answer> answers = query_endpoints(*this);
+  std::vector<Answer> answers = query_despite_refusals(*this);
   const auto with_members = std::ranges::find_if(answers, [](const Answer& answer) { return !answer.members.empty(); });
   if (with_members == answers.end()) return status_of_endpoints(std::move(answers));
   ClusterStatus out;
   out.id = with_members->cluster_id;
-  for (int round = 1; round < kMostRounds; ++round) {
-    const std::vector<env::Address> missing = missing_addresses(newest_members(answers, out.id), answers);
-    if (missing.empty()) break;
-    std::ranges::move(query_round(*this, missing), std::back_inserter(answers));
-  }
   const std::vector<etcdserverpb::Member> members = newest_members(answers, out.id);
   // Members that were started with different lists of members can have the same id in different clusters.
   for (Answer& answer : answers) {

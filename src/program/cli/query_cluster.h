@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "program/cli/send_requests.h"
+#include "program/cli/status.h"
 #include "services/status/cluster_status.h"
 
 namespace witan::cli {
@@ -12,7 +13,10 @@ namespace witan::cli {
 struct ClusterQuery {
   RequestSender& sender;
   std::vector<env::Address> endpoints;
-  std::string token{};  // empty: none
+  std::string token{};                              // empty: none
+  Duration timeout = StatusTimes::kDefaultTimeout;  // of one round of requests
+  // Until this time of the sender, once() begins again if no member serves, and one has refused the connection.
+  Instant outwait_refusals_until{};
 
   // Queries the endpoints, and then all other members that the answers list. Blocks for a few seconds at most.
   health::ClusterStatus once() const;

@@ -1,6 +1,8 @@
 #include "program/cli/send_requests.h"
 
+#include <chrono>
 #include <memory>
+#include <string_view>
 #include <utility>
 
 #include <fmt/format.h>
@@ -21,12 +23,14 @@ class ServerConnection final : private env::ConnectionHandler {
       : loop_(loop), requests_(requests), on_end_(std::move(on_end)) {}
 
   void start(Result<std::unique_ptr<env::Connection>> connected) {
+    reply_.is_refused = !connected && connected.error().code == Code::Refused;
     if (!connected) return end(connected.error().message);
     socket_ = std::move(*connected);
     reply_.remote = socket_->peer().remote;
     reply_.certified_names = socket_->peer().identities;
     reply_.sent = loop_.wall();
     reply_.received.resize(requests_.size());
+    if (!socket_->peer().encrypted) send_operator_mark();
     for (const ServerRequest& request : requests_) {
       if (request.http) {
         wire::GrpcClientConnection::Headers headers = request.headers;
@@ -45,7 +49,7 @@ class ServerConnection final : private env::ConnectionHandler {
 
   // Returns the reply. Called after the loop has stopped: all servers have answered, or the timeout has passed.
   ServerReply take(Duration timeout) {
-    if (!done_) reply_.error = fmt::format("no answer within {} s", timeout / seconds(1));
+    if (!done_) reply_.error = fmt::format("no answer within {:g} s", std::chrono::duration<double>(timeout).count());
     for (const wire::StreamId stream : streams_) reply_.answers.push_back(client_.answer(stream));
     return std::move(reply_);
   }
@@ -69,6 +73,16 @@ class ServerConnection final : private env::ConnectionHandler {
     if (complete) end("");
   }
   void on_closed(std::string_view reason) override { end(fmt::format("the connection ended: {}", reason)); }
+
+  // The mark is the payload of a PING frame (RFC 9113, 6.7), directly after the preface.
+  void send_operator_mark() {
+    static_assert(os::kOperatorMark.size() == 8);
+    flush();
+    Chain ping;
+    ping.append(std::string_view("\0\0\x08\x06\0\0\0\0\0", 9));
+    ping.append(os::kOperatorMark);
+    socket_->write(std::move(ping));
+  }
 
   void flush() {
     Chain out;

@@ -30,6 +30,7 @@ struct ServerReply {
   WallTime sent;                             // when the requests were sent
   std::vector<WallTime> received;            // when each answer was complete
   std::string remote;                        // the IP address and port that took the connection
+  bool is_refused = false;                   // no process listens at the address
   std::vector<std::string> certified_names;  // in the verified certificate of the server
 };
 
@@ -45,10 +46,10 @@ class RequestSender {
 };
 
 // Requests to a name go to the same machine as long as that machine serves them, so that the address in the status of a
-// member leads to that member again.
+// member leads to that member again. The connections may use the members' reserves of descriptors.
 class SystemSender final : public RequestSender {
  public:
-  explicit SystemSender(os::TlsClient tls) : tls_(std::move(tls)) {}
+  explicit SystemSender(os::TlsClient tls) : tls_(std::move(tls)) { tls_.mark_as_operator(); }
 
   std::vector<ServerReply> send(const std::vector<env::Address>& servers, const std::vector<ServerRequest>& requests,
                                 Duration timeout) override;

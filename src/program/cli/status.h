@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "foundation/env/address.h"
+#include "foundation/os/boot_time.h"
 #include "foundation/os/tls_client.h"
 #include "services/status/cluster_status.h"
 
@@ -18,14 +19,21 @@ using health::MemberStatus;
 // The state and the problems as text, in complete lines.
 std::string text_of(const ClusterStatus& cluster);
 
+struct StatusTimes {
+  static constexpr Duration kDefaultTimeout = seconds(2);
+
+  Duration timeout = kDefaultTimeout;  // of one round of requests
+  Instant begun = os::boot_now();      // the login and the query share one wait for members that refuse connections
+};
+
 // Runs ClusterQuery::settled() on the real network.
 ClusterStatus query_cluster(const std::vector<env::Address>& endpoints, const os::TlsClient& tls = {},
-                            const std::string& token = {});
+                            const std::string& token = {}, StatusTimes times = {});
 
 // Returns a token for query_cluster(), or the refusal of a member. The token is empty if no member has judged the
 // password, also because access control is off. `user` is NAME:PASSWORD.
 Result<std::string> token_for_status(const std::vector<env::Address>& endpoints, const os::TlsClient& tls,
-                                     std::string_view user);
+                                     std::string_view user, StatusTimes times = {});
 
 // As env::parse_address(), but also accepts https://.
 Result<env::Address> parse_client_url(std::string_view url);

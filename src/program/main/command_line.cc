@@ -521,7 +521,7 @@ CLI::App* declare_status(CLI::App& app, StatusArguments& arguments) {
   status->footer(
       "The last lines name the problems. A cluster does not serve if no majority answers, or if an alarm or a restore "
       "stops writes.");
-  arguments.connection.declare(*status, ConnectionFlags::Timeout::Without);
+  arguments.connection.declare(*status, ConnectionFlags::Timeout::OnlyFlag);
   status->add_flag("--json", arguments.json, "print one line of JSON");
   return status;
 }
@@ -534,6 +534,7 @@ Invocation show_status(const StatusArguments& arguments, const config::ConfigSou
     return usage_error(files.key.empty() ? "--cert requires --key" : "--key requires --cert");
   ShowStatus out{.endpoints = {}, .json = arguments.json, .user = connection->options.user, .token = connection->token};
   out.connection = *connection;
+  if (arguments.connection.has_timeout()) out.timeout = connection->options.timeout;
   if (!out.user.empty() && !out.user.contains(':')) return usage_error("--user: expected NAME:PASSWORD");
   std::string_view rest = connection->endpoints;
   while (!rest.empty()) {

@@ -67,6 +67,7 @@ struct ShowStatus {
   std::optional<os::CertificateFiles> certificates{};  // none: plain text
   std::string user{};                                  // NAME:PASSWORD; empty: none
   std::string token{};
+  std::optional<Duration> timeout{};
   cli::Connection connection{};  // the source of these values, for advice
 };
 

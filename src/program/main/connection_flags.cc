@@ -58,9 +58,10 @@ Result<cli::Connection> connection_before_flags(const ConnectionValues& values, 
 void ConnectionFlags::declare(CLI::App& command, Timeout timeout) {
   for (const ConnectionFlag& flag : kConnectionFlags) {
     const std::string name = flag.name;
-    if (name == "timeout" && timeout == Timeout::Without) continue;
     const auto store = [this, name](const std::string& text) { given_[name] = text; };
-    const std::string help = fmt::format("{} [{}]", flag.help, config::environment_name(name));
+    const std::string help = name == "timeout" && timeout == Timeout::OnlyFlag
+                                 ? "longest wait for the answers of a member (default 2s)"
+                                 : fmt::format("{} [{}]", flag.help, config::environment_name(name));
     command.add_option_function<std::string>("--" + name, store, help)->type_name(flag.value);
   }
 }

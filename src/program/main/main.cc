@@ -109,10 +109,11 @@ int print_refusal(const ShowStatus& options, const Error& error) {
 int show_status(const ShowStatus& options) {
   const Result<os::TlsClient> tls = os::TlsClient::load_for_grpc(options.certificates);
   if (!tls) return print_failure(tls.error());
+  const cli::StatusTimes times{.timeout = options.timeout.value_or(cli::StatusTimes::kDefaultTimeout)};
   const Result<std::string> token =
-      options.user.empty() ? options.token : cli::token_for_status(options.endpoints, *tls, options.user);
+      options.user.empty() ? options.token : cli::token_for_status(options.endpoints, *tls, options.user, times);
   if (!token) return print_refusal(options, token.error());
-  cli::ClusterStatus cluster = cli::query_cluster(options.endpoints, *tls, *token);
+  cli::ClusterStatus cluster = cli::query_cluster(options.endpoints, *tls, *token, times);
   for (cli::MemberStatus& member : cluster.members) member.fails_tls = env::is_tls_rejection(member.error);
   // A cluster that refuses this caller may serve all others, so the text has no verdict.
   const auto refusing =

@@ -1,4 +1,5 @@
 // `consul connect proxy` and `witan proxy`
+#include <algorithm>
 #include <cstdlib>
 #include <functional>
 #include <memory>
@@ -49,6 +50,8 @@ Result<proxy::Plan> plan_of_flags(const GoFlags& flags) {
 
 Result<proxy::Options> proxy_options(const ConsulClient& client, const GoFlags& flags) {
   proxy::Options options{.servers = client.servers, .token = client.token, .seed = os::random_seed()};
+  std::ranges::rotate(options.servers,
+                      options.servers.begin() + static_cast<ptrdiff_t>(client.first % client.servers.size()));
   if (client.renewal) options.token_after = std::bind_front(&http::TokenRenewal::token_after, client.renewal);
   options.keeps_trying = flags.is_on("keep-trying");
   if (!flags.text("service").empty()) {

@@ -9,6 +9,7 @@
 #include "client/connection/pager.h"
 #include "client/library/client_config.h"
 #include "core/serving/http_server.h"
+#include "foundation/os/address_order.h"
 #include "foundation/os/log.h"
 #include "foundation/os/loop.h"
 #include "foundation/os/machine.h"
@@ -50,6 +51,7 @@ struct MirrorEnd {
     network.emplace(plain, std::move(tls));
     Rng rng(os::random_seed());
     channel.emplace(loop, *network, rng.fork("channel"));
+    channel->share_failures(os::failed_addresses());
     api.emplace(loop, *channel, std::move(config.endpoints), rng.fork("api"));
     if (config.user) api->set_user(std::move(*config.user));
     complete_credentials(*api, connection);
