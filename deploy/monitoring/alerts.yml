@@ -126,10 +126,10 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "the newest backup of {{ $labels.job }} is older than a day"}
       - alert: WitanFilesNearlyExhausted
-        expr: process_open_fds{job=~"witan.*"} / process_max_fds > 0.8
+        expr: process_open_fds{job=~"witan.*"} / process_max_fds > 0.7
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} uses more than 80 % of its file descriptors"}
+        annotations: {summary: "{{ $labels.instance }} uses more than 70 % of its file descriptors"}
       - alert: WitanWrongClock
         expr: abs(witan_clock_seconds{job=~"witan.*"} - timestamp(witan_clock_seconds{job=~"witan.*"})) > 1
         for: 10m

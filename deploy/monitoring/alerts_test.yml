@@ -248,7 +248,7 @@ tests:
   - interval: 1m
     input_series:
       - series: 'process_open_fds{job="witan", instance="n1"}'
-        values: 900x30
+        values: 740x30  # a member refuses clients from 75 % on, and so never has more
       - series: 'process_max_fds{job="witan", instance="n1"}'
         values: 1000x30
     alert_rule_test:
@@ -256,7 +256,7 @@ tests:
         alertname: WitanFilesNearlyExhausted
         exp_alerts:
           - exp_labels: {severity: warning, job: witan, instance: n1}
-            exp_annotations: {summary: "n1 uses more than 80 % of its file descriptors"}
+            exp_annotations: {summary: "n1 uses more than 70 % of its file descriptors"}
   - interval: 1m
     input_series:
       - series: 'witan_clock_seconds{job="witan", instance="n1"}'

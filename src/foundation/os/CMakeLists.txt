@@ -16,7 +16,7 @@ witan_module(
           tls_advice.cc tls_client.cc certified_hosts.cc certificate_chain.cc certificate_review.cc java_key_store.cc
           java_names.cc self_signed.cc name_service.cc openssl_places.cc name_constraints.cc udp_call.cc
           fork_closing.cc fork_delay.cc route_changes.cc bulk_turns.cc handshakes.cc control_groups.cc
-          address_order.cc
+          address_order.cc operator_reserve.cc
   HEADERS certificate_files.h cluster_key.h connection_counts.h descriptor.h dialer.h disk.h input_file.h interfaces.h
           launcher.h listener.h log.h loop.h loop_impl.h machine.h memory.h names.h network.h read_buffer_size.h
           line_file.h
@@ -27,11 +27,11 @@ witan_module(
           tls_advice.h tls_client.h certified_hosts.h pause.h boot_time.h certificate_chain.h certificate_review.h
           java_key_store.h java_names.h self_signed.h name_service.h openssl_places.h name_constraints.h udp_call.h
           fork_closing.h fork_delay.h self_connection.h route_changes.h
-          bulk_turns.h handshakes.h ids_by_host.h lazy_output.h control_groups.h address_order.h
+          bulk_turns.h handshakes.h ids_by_host.h lazy_output.h control_groups.h address_order.h operator_reserve.h
   TESTS certificates_test.cc connection_counts_test.cc disk_test.cc log_test.cc loop_test.cc machine_test.cc
         network_test.cc read_buffer_size_test.cc resolver_test.cc signals_test.cc tls_network_test.cc
         certificate_network_test.cc pooled_loop_test.cc worker_test.cc control_groups_test.cc
-        address_order_test.cc
+        address_order_test.cc operator_reserve_test.cc
   ALONE fork_delay.cc name_service.cc interfaces.cc line_file.cc log.cc route_changes.cc
   DEPS foundation/env
   TEST_DEPS foundation/env/testing

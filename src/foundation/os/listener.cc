@@ -18,6 +18,7 @@
 #include "foundation/os/fork_closing.h"
 #include "foundation/os/fork_delay.h"
 #include "foundation/os/loop_impl.h"
+#include "foundation/os/operator_reserve.h"
 #include "foundation/os/resources.h"
 #include "foundation/os/stream.h"
 #include "foundation/os/unix_socket.h"
@@ -33,12 +34,19 @@ constexpr int kAcceptsPerTurn = 64;
 constexpr Duration kFirstBackOff = milliseconds(20);
 constexpr Duration kMaxBackOff = seconds(1);
 constexpr Duration kRefusalWarningInterval = seconds(10);
+constexpr Duration kReservePoll = milliseconds(20);
+// With the usual 256 spare descriptors, a listener's reserve has 8 places, and all reserves leave 64 to files.
+constexpr size_t kSpareForOnePlace = 32;
+constexpr size_t kShareOfFiles = 4;
 
 // State shared by the Listener, the acceptor's loop and the posts that carry new connections to their loops.
 struct Accepting {
   Accepting(std::vector<env::AcceptTarget> accept_targets, const NetworkOptions& network_options)
       : targets(std::move(accept_targets)), options(network_options), home(static_cast<Loop&>(*targets[0].loop)),
-        acceptor(home.impl().context), descriptors(descriptor_limit(network_options.spare_descriptors)) {}
+        acceptor(home.impl().context), descriptors(descriptor_limit(options.spare_descriptors)),
+        descriptors_with_reserve(
+            options.keeps_operator_reserve ? descriptor_limit(options.spare_descriptors / kShareOfFiles) : descriptors),
+        reserve(std::max<size_t>(2, options.spare_descriptors / kSpareForOnePlace)) {}
 
   std::vector<env::AcceptTarget> targets;
   const NetworkOptions& options;
@@ -49,6 +57,9 @@ struct Accepting {
   size_t turn = 0;  // selects the next target
   Duration back_off{};
   const int descriptors;
+  const int descriptors_with_reserve;
+  OperatorReserve reserve;
+  bool polls_reserve = false;   // a timer is set
   size_t refused_unlogged = 0;  // refused since the last log line, for lack of descriptors
   Instant next_warning{};
 };
@@ -56,8 +67,7 @@ using AcceptingRef = std::shared_ptr<Accepting>;
 
 void accept_more(const AcceptingRef& state);
 
-void pass_to_target(const AcceptingRef& state, Descriptor descriptor) {
-  const size_t chosen = state->turn++ % state->targets.size();
+void pass_to_target(const AcceptingRef& state, size_t chosen, Descriptor descriptor) {
   // The socket object is created on its own loop, because a socket of one context that waits in another would tie their
   // lifetimes together.
   auto task = [state, chosen, descriptor = std::move(descriptor)]() mutable {
@@ -98,8 +108,22 @@ void refuse(Accepting& state) {
   state.next_warning = state.home.now() + kRefusalWarningInterval;
   state.options.log.warn(
       "refused {} connections: {} files and connections are open, and the last {} that this process may open are "
-      "reserved for the log, snapshots and members (raise the limit of open files: ulimit -n, LimitNOFILE= of systemd)",
+      "reserved for the log, snapshots, members and probes (raise the limit of open files: ulimit -n, LimitNOFILE= of "
+      "systemd)",
       std::exchange(state.refused_unlogged, 0), state.descriptors, state.options.spare_descriptors);
+}
+
+// The first target gets the connections of the reserve, because its loop is that of the reserve.
+void poll_reserve(const AcceptingRef& state) {
+  OperatorReserve::Decisions decisions = state->reserve.poll(state->home.now());
+  for (Descriptor& admitted : decisions.admitted) pass_to_target(state, 0, std::move(admitted));
+  for (size_t i = 0; i < decisions.refused; ++i) refuse(*state);
+  if (!state->reserve.is_used() || state->polls_reserve) return;
+  state->polls_reserve = true;
+  state->home.call_at(state->home.now() + kReservePoll, [state] {
+    state->polls_reserve = false;
+    if (!state->stopped.load()) poll_reserve(state);
+  });
 }
 
 // As accept(2).
@@ -117,7 +141,10 @@ void accept_some(const AcceptingRef& state) {
       state->back_off = {};
       Descriptor accepted(fd);
       if (fd < state->descriptors) {
-        pass_to_target(state, std::move(accepted));
+        pass_to_target(state, state->turn++ % state->targets.size(), std::move(accepted));
+      } else if (fd < state->descriptors_with_reserve) {
+        state->reserve.add(std::move(accepted), state->home.now());
+        poll_reserve(state);
       } else {
         refuse(*state);
       }

@@ -19,7 +19,9 @@ size_t spare_descriptors() { return std::min<size_t>(256, os::raise_open_files()
 }  // namespace
 
 os::NetworkOptions network_options(LogSink& log, size_t share) {
-  return {.spare_descriptors = spare_descriptors() / share, .log = Logger(&log, "net")};
+  return {.spare_descriptors = spare_descriptors() / share,
+          .keeps_operator_reserve = share == 1,
+          .log = Logger(&log, "net")};
 }
 
 std::unique_ptr<env::Dialer> system_dialer(env::Loop& loop) { return os::make_dialer(loop, spare_descriptors()); }
