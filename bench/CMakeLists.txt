@@ -16,6 +16,8 @@ witan_bench(NAME configuration_load SOURCES configuration_load.cc DEPS client/li
 witan_bench(NAME messaging_load SOURCES messaging_load.cc DEPS client/library client/connection foundation/os)
 witan_bench(NAME registry_load SOURCES registry_load.cc DEPS client/library client/connection foundation/os)
 witan_bench(NAME tasks_load SOURCES tasks_load.cc DEPS client/library client/connection foundation/os)
+# The library's clients of `failover.py --lasting`
+witan_bench(NAME lasting_load SOURCES lasting_load.cc DEPS client/library foundation/base)
 # The client agents of registry.py
 witan_bench(NAME agents_load SOURCES agents_load.cc DEPS api/agent foundation/env/testing foundation/os)
 # The planner of `./dev bench placement`

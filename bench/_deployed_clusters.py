@@ -58,6 +58,9 @@ class Cluster:
         """Raises OSError or KeyError while the member starts."""
         return self.metrics(member)["etcd_server_is_leader"] == 1
 
+    def before_start(self, member: Any) -> None:
+        """Called before the first start of each member."""
+
     def is_warm(self) -> bool:
         """Called after each round of a load, until the result is true."""
         return True
@@ -72,8 +75,11 @@ class Witan(Cluster):
     """The recommended cluster."""
 
     def __init__(self, network: Any, setup: Setup, flags: str = "") -> None:
-        self.recommended = recommended.Recommended(network, 3, flags)
+        self.recommended = recommended.Recommended(network, 3, flags, start=False)
         super().__init__(network, setup, self.recommended.members)
+        for member in self.members:
+            self.before_start(member)
+        self.recommended.start()
         operator = self.recommended.operator
         for user, rights in (("app", "--write=/registry/"), ("admin", "--admin")):
             operator.witan("grant", user, rights, "--certificate", "cluster.secret")
@@ -105,6 +111,7 @@ class Original(Cluster, abc.ABC):
             install(user, self.clients.folder / f"{user}.pem")
         for member in self.members:
             install(member.name, member.folder / "member.pem")
+            self.before_start(member)
             self.start(member)
         self.put_leader_first()
 
@@ -144,6 +151,8 @@ def compiler_seconds(pid: int) -> float:
 
 
 class ZooKeeper(Original):
+    limits = ("initLimit=20", "syncLimit=10")
+    java_flags = "-Xmx1g"
     _compiler_s = _cpu_s = 0.0  # at the last call of is_warm()
 
     def is_warm(self) -> bool:
@@ -156,7 +165,7 @@ class ZooKeeper(Original):
         return bool(share < WARM_COMPILER_SHARE)
 
     def start(self, member: Any) -> None:
-        lines = [f"dataDir={member.folder}", "tickTime=2000", "initLimit=20", "syncLimit=10", "sslQuorum=true",
+        lines = [f"dataDir={member.folder}", "tickTime=2000", *self.limits, "sslQuorum=true",
                  f"secureClientPort={recommended.ZOOKEEPER_PORT}", f"clientPort={ZOOKEEPER_STATUS_PORT}",
                  "admin.enableServer=false", "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory"]
         lines += [f"server.{number}={one.address}:2888:3888" for number, one in enumerate(self.members, 1)]
@@ -166,7 +175,7 @@ class ZooKeeper(Original):
         (member.folder / "zoo.cfg").write_text("\n".join(lines))
         (member.folder / "myid").write_text(str(self.members.index(member) + 1))
         (member.folder / "hosts").write_text(f"127.0.0.1 localhost {member.name}\n")
-        member.start(f"{zookeeper_server.JAVA} -Xmx1g -Djdk.net.hosts.file=hosts "
+        member.start(f"{zookeeper_server.JAVA} {self.java_flags} -Djdk.net.hosts.file=hosts "
                      f"-cp {zookeeper_server.JAR}{zoo_cfg.NETTY} "
                      "org.apache.zookeeper.server.quorum.QuorumPeerMain zoo.cfg")
 

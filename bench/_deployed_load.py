@@ -20,11 +20,14 @@ LOOPS = ("state", "consensus", "api-0")
 COUNTED_BYTES = "etcd_mvcc_db_total_size_in_bytes"  # data and history
 
 
+def go() -> str:
+    return shutil.which("go") or str(conda_forge.installed("go-nocgo", "1.26") / "bin/go")
+
+
 def build() -> pathlib.Path:
-    go = shutil.which("go") or conda_forge.installed("go-nocgo", "1.26") / "bin/go"
     program = pathlib.Path(harness.REPOSITORY, "build", "deployed_load")
     _servers.progress("building the loads")
-    subprocess.run([go, "build", "-o", program], cwd=pathlib.Path(__file__).with_name("deployed"), check=True)
+    subprocess.run([go(), "build", "-o", program], cwd=pathlib.Path(__file__).with_name("deployed"), check=True)
     return program
 
 

@@ -13,12 +13,15 @@ import pathlib
 import random
 import signal
 import statistics
+import sys
 import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
+import _lasting
+import _overload
 import _requests
 import _servers
 import kazoo.client  # type: ignore[import-not-found]
@@ -36,6 +39,8 @@ Figures = dict[str, dict[str, float]]
 WRITE_INTERVAL_S = 0.01
 STARVED_FOR_S = 20
 LONGEST_PAUSE_S = 60
+# Further measurements, which have their own flags.
+MODES = {"--lasting": _lasting.main, "--overload": _overload.main}
 
 
 @contextlib.contextmanager
@@ -159,7 +164,12 @@ def run_all(options: argparse.Namespace) -> Figures:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
+    for flag, run_mode in MODES.items():
+        if flag in sys.argv:
+            run_mode([word for word in sys.argv[1:] if word != flag])
+            return
+    epilog = "--lasting measures faults of a minute, and --overload a cluster under overload. Each has its own --help."
+    parser = argparse.ArgumentParser(description=__doc__, epilog=epilog)
     parser.add_argument("--runs", type=int, default=3, help="on new clusters (default 3)")
     parser.add_argument("--rounds", type=int, default=5, help="of each pause in a run (default 5)")
     parser.add_argument("--newest-etcd", metavar="PROGRAM", type=_requests.etcd_program, help="in place of Debian's")

@@ -59,6 +59,7 @@ PRESETS = ("release", "gcc", "debug", "planted", "asan", "asan-quick", "tsan")
 BENCH_PROGRAMS = {
     "builds": ("zookeeper_load",),
     "crowd": ("crowd_load",),
+    "failover": ("lasting_load",),
     "recovery": ("crowd_load",),
     "etcd": ("floor_server", "zookeeper_load"),
     "library": ("library_load", "configuration_load", "messaging_load", "registry_load", "tasks_load", "grpc_echo"),

@@ -62,7 +62,9 @@ func main() {
 	debug.SetGCPercent(300) // leaves more of the shared cores to the servers
 	loads := map[string]func(){
 		"secure-etcd": secureEtcd, "kubernetes": kubernetes, "pages": pages, "locks": locks, "znodes": znodes,
-		"registry": registry, "storm": storm,
+		"registry": registry, "storm": storm, "overload": overload, "reconnects": reconnects, "bystander": bystander,
+		"etcd-holders":  func() { startHolders(etcdHolder) },
+		"agent-holders": func() { startHolders(agentHolder) },
 	}
 	load, known := loads[flag.Arg(0)]
 	if !known {
