@@ -41,11 +41,11 @@ class Link::Pending final : public env::Operation {
   }
   ~Pending() override { link_.pending_.erase(id_); }
 
-  // Called when a search ends at a member with a leader. The writes at other machines end, so that their callers can go
-  // on. `leaderless` is the machine that has answered until now, if any.
-  void on_leader_found(const env::Address& leaderless) {
+  // Called when a search ends at a member with a leader, or when the name of the member has led to another machine. The
+  // writes at other machines end, so that their callers can go on. `former` is the machine in use until now, if any.
+  void on_leader_found(const env::Address& former) {
     if (!call_ || request_.repeatable || machine_ == link_.machine_) return;
-    timer_.start(machine_ == leaderless ? kLateLeader : Duration::zero(), [this] {
+    timer_.start(machine_ == former ? kLateLeader : Duration::zero(), [this] {
       call_.reset();
       finish(fail(Code::Unknown, "rpc error making call: the request may have been applied; the member at " +
                                      machine_.text() + " has failed"));
@@ -54,7 +54,8 @@ class Link::Pending final : public env::Operation {
 
   // A write stays at its member, whose answer may still come.
   void on_link_changed() {
-    const bool stays = call_ && (client_ == link_.member_ || !request_.repeatable);
+    const bool is_at_member = client_ == link_.member_ && machine_ == link_.machine_;
+    const bool stays = call_ && (is_at_member || !request_.repeatable);
     if (!done_ || stays) return;
     call_.reset();
     resend_in(Duration::zero());
@@ -67,7 +68,7 @@ class Link::Pending final : public env::Operation {
   void send() {
     if (!can_send()) return resend_in(kResendPause);
     client_ = link_.member_;
-    machine_ = link_.machine_;
+    machine_ = client_->machine();
     call_ = client_->call(request_.bytes(), api::consul::answer_timeout(request_.wait),
                           [this](Result<wire::Http1Answer> answer) { on_answer(std::move(answer)); });
     if (request_.wait == Duration::zero()) timer_.start(kSlowAnswer, [this] { link_.on_doubt_(); });
@@ -232,11 +233,14 @@ void Link::judge(const Client& client, const Result<wire::Http1Answer>& answer) 
 }
 
 void Link::use(Client client, bool has_leader) {
-  const env::Address leaderless = member_ ? machine_ : env::Address();
+  const env::Address former = member_ ? machine_ : env::Address();
   machine_ = client->machine();
-  if (client == member_ && has_leader == has_leader_) return;
-  if (has_leader && !has_leader_) {
-    for (const auto& [id, pending] : pending_) pending->on_leader_found(leaderless);
+  // A new connection to a name goes to another machine if the former one has failed.
+  const bool has_moved = client == member_ && machine_ != former;
+  if (client == member_ && has_leader == has_leader_ && !has_moved) return;
+  if (has_moved) log_.info("lost the member at {}, and using the one at {}", former.text(), machine_.text());
+  if (has_leader && (!has_leader_ || has_moved)) {
+    for (const auto& [id, pending] : pending_) pending->on_leader_found(former);
   }
   if (client != member_) {
     ++generation_;

@@ -32,9 +32,27 @@ struct MemberEnd final : env::ConnectionHandler {
   const std::set<std::string>& frozen;
 };
 
-class AgentLinkTest : public testing::Test {
+// The name "cluster" leads to the first member that is not frozen, as after a race of handshakes.
+struct NamedNetwork final : env::Network {
+  NamedNetwork(env::Network& network, const std::set<std::string>& hosts) : below(network), frozen(hosts) {}
+
+  Result<std::unique_ptr<env::Listener>> listen(const env::Address& address,
+                                                std::vector<env::AcceptTarget> targets) override {
+    return below.listen(address, std::move(targets));
+  }
+  void connect(env::Loop& loop, const env::Address& address, Duration timeout,
+               Function<void(Result<std::unique_ptr<env::Connection>>)> done) override {
+    const env::Address sound{frozen.contains("10.0.0.1") ? "10.0.0.2" : "10.0.0.1", address.port};
+    below.connect(loop, address.host == "cluster" ? sound : address, timeout, std::move(done));
+  }
+
+  env::Network& below;
+  const std::set<std::string>& frozen;
+};
+
+class AgentLinkTest : public ::testing::Test {
  protected:
-  void start(size_t members) {
+  void start(size_t members, bool by_name = false) {
     std::vector<env::Address> seeds;
     for (size_t i = 1; i <= members; ++i) {
       const env::Address address = seeds.emplace_back(env::Address{"10.0.0." + std::to_string(i), 2379});
@@ -43,7 +61,8 @@ class AgentLinkTest : public testing::Test {
           {&loop_, [this, address](auto made) { ends_.emplace_back(std::move(made), address.host, frozen_); }});
       listeners_.push_back(*network_.listen(address, std::move(targets)));
     }
-    link_.emplace(loop_, network_, Link::Options{.seeds = seeds, .node = "a1"}, [this] { probe(); }, Logger());
+    if (by_name) seeds = {{"cluster", 2379}};
+    link_.emplace(loop_, named_, Link::Options{.seeds = seeds, .node = "a1"}, [this] { probe(); }, Logger());
     probe();
     ASSERT_TRUE(loop_.run_until([this] { return link_->has_leader(); }));
   }
@@ -66,6 +85,7 @@ class AgentLinkTest : public testing::Test {
   env::testing::TestLoop loop_;
   env::testing::TestNetwork network_{loop_, 1};
   std::set<std::string> frozen_;
+  NamedNetwork named_{network_, frozen_};
   std::list<MemberEnd> ends_;
   std::vector<std::unique_ptr<env::Listener>> listeners_;
   std::optional<Link> link_;
@@ -78,9 +98,26 @@ TEST_F(AgentLinkTest, WriteAtAFrozenMemberEndsWhenAnotherMemberServes) {
   const Instant fault = loop_.now();
   const Result<wire::Http1Answer> lost = write();
   ASSERT_FALSE(lost);
-  EXPECT_THAT(lost.error().message, testing::HasSubstr("may have been applied"));
+  EXPECT_THAT(lost.error().message, ::testing::HasSubstr("may have been applied"));
   EXPECT_TRUE(write());
   EXPECT_LT(loop_.now() - fault, milliseconds(3100));
+}
+
+TEST_F(AgentLinkTest, RequestsLeaveAFrozenMemberWhenItsNameLeadsAProbeToAnotherOne) {
+  start(2, true);
+  // Two requests at once leave two idle connections, so that the probe needs a new one.
+  const auto earlier = link_->send({.bytes = [this] { return link_->encode("GET", "/"); }}, [](const auto&) {});
+  ASSERT_TRUE(write());
+  frozen_ = {"10.0.0.1"};
+  const Instant fault = loop_.now();
+  bool is_read = false;
+  const auto query =
+      link_->send({.bytes = [this] { return link_->encode("GET", "/"); }, .repeatable = true, .wait = seconds(300)},
+                  [&](const auto& answer) { is_read = answer.has_value(); });
+  EXPECT_FALSE(write());
+  EXPECT_TRUE(write());
+  EXPECT_TRUE(is_read);
+  EXPECT_LT(loop_.now() - fault, seconds(2));
 }
 
 TEST_F(AgentLinkTest, SecondFrozenMemberDelaysTheSearchByOneSecond) {
