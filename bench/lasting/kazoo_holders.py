@@ -4,6 +4,7 @@ OPTIONS are the arguments of KazooClient, as JSON. bench/_lasting_clients.py des
 """
 
 import json
+import logging
 import os
 import sys
 import threading
@@ -61,6 +62,7 @@ def run(name: str, interval_s: float, options: dict[str, Any]) -> None:
 
 
 def main() -> None:
+    logging.basicConfig(format="%(created).3f %(thread)d %(message).200s", level=logging.INFO)
     options = json.loads(sys.argv[2])
     options["auth_data"] = [tuple(login) for login in options.get("auth_data", [])]
     for line in sys.stdin:
