@@ -70,8 +70,7 @@ class Connector::Attempt final : public env::ConnectionHandler {
 };
 
 Connector::Connector(env::Loop& loop, env::Network& network, Rng rng, Owner& owner)
-    : loop_(loop), network_(network), rng_(std::move(rng)), owner_(owner),
-      own_failures_([&loop] { return loop.now(); }) {}
+    : loop_(loop), network_(network), rng_(rng), owner_(owner), own_failures_([&loop] { return loop.now(); }) {}
 
 Connector::~Connector() = default;
 

@@ -81,8 +81,8 @@ class FailoverTest : public testing::Test {
     Api api;
   };
 
-  FailoverTest() { etcd_.serve(below_); }
-  ~FailoverTest() override { etcd_.leave(below_); }
+  void SetUp() override { etcd_.serve(below_); }
+  void TearDown() override { etcd_.leave(below_); }
 
   Client& add_client(const std::vector<env::Address>& endpoints = FakeEtcd::endpoints()) {
     return clients_.emplace_back(loop_, network_, endpoints, clients_.size() + 1);
@@ -124,7 +124,8 @@ TEST_F(FailoverTest, WatcherLeavesAFrozenMemberWithinFourSecondsOfTheLastMessage
   bool has_message = false;
   bool has_ended = false;
   const auto stream = client.channel.open(
-      "/etcdserverpb.Watch/Watch", [&](std::string_view) { has_message = true; }, [&](auto) { has_ended = true; });
+      "/etcdserverpb.Watch/Watch", [&](std::string_view) { has_message = true; },
+      [&](const auto&) { has_ended = true; });
   client.channel.send(stream, std::string("\x0a\x03\x0a\x01k"));  // creates a watch of the key "k"
   ASSERT_TRUE(loop_.run_until([&] { return has_message; }));
   state_of_member_of(client) = State::Frozen;

@@ -49,9 +49,41 @@ TEST(AddressOrder, OnlyAddressWithoutAFailureIsNotRepeatedBecauseItMayBeUseless)
   EXPECT_EQ(count_attempts(2, 4), (std::map<std::string, int>{{"10.0.0.1", 1}, {"10.0.0.2", 1}, {"10.0.0.3", 2}}));
 }
 
+TEST(AddressOrder, ClientsThatStayWithTheirMachinesDoNotSendAnotherOneBackToItsUselessMachine) {
+  Network plain(
+      {.look_up = [](const std::string&) { return std::vector<std::string>{"127.0.0.1", "127.0.0.2", "127.0.0.3"}; }});
+  Loop loop("test");
+  std::vector<std::unique_ptr<env::Listener>> listeners;
+  uint16_t port = 0;
+  for (const char* const host : {"127.0.0.1", "127.0.0.2", "127.0.0.3"}) {
+    std::vector<env::AcceptTarget> targets;
+    targets.push_back({&loop, [](const auto&) {}});
+    listeners.push_back(plain.listen({host, port}, std::move(targets)).value());
+    port = listeners.back()->local().port;
+  }
+  const auto host_reached = [&](const std::string& preferred) {
+    std::string host;
+    loop.post([&] {
+      plain.connect(loop, {"cluster", port, preferred}, seconds(20), [&](const auto& made) {
+        host = env::parse_address(made.value()->peer().remote)->host;
+        loop.stop();
+      });
+    });
+    loop.run();
+    return host;
+  };
+  const std::string useless = host_reached("");
+  for (const auto& listener : listeners) {
+    const std::string host = listener->local().host;
+    if (host == useless) continue;
+    EXPECT_EQ(host_reached(host), host);
+  }
+  EXPECT_NE(host_reached(""), useless);
+}
+
 TEST(AddressOrder, HandshakeThatHangsIsRacedAndItsAddressIsAvoided) {
   const std::vector<std::string> hosts = {"127.0.0.1", "127.0.0.2", "127.0.0.3"};
-  Network plain({.look_up = [hosts](const std::string&) { return hosts; }});
+  Network plain({.look_up = [hosts](const std::string&) { return std::vector(hosts); }});
   TlsNetwork secure(plain, parse_cluster_keys(make_cluster_key()).value(), {});
   Loop loop("test");
   std::map<std::string, std::list<std::unique_ptr<env::Connection>>> accepted;

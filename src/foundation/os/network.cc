@@ -69,9 +69,10 @@ using AttemptRef = std::shared_ptr<Attempt>;
 void try_next_address(const AttemptRef& attempt) {
   Loop& loop = attempt->loop;
   const auto socket = attempt->sockets.emplace(attempt->sockets.end(), loop.impl().context);
-  const std::string address =
-      env::Address{attempt->untried.front().address().to_string(), attempt->address.port}.text();
-  if (attempt->has_choice) note_attempt(address);
+  const std::string host = attempt->untried.front().address().to_string();
+  const std::string address = env::Address{host, attempt->address.port}.text();
+  // A connection to the preferred address takes no turn, because the only useless address would then always be next.
+  if (attempt->has_choice && host != attempt->address.preferred) note_attempt(address);
   const ForkClosing closing(attempt->options.closes_in_children);
   socket->async_connect(attempt->untried.front(), [attempt, socket](const error_code& result) {
     const Loop::Impl::Turn turn(attempt->loop.impl());

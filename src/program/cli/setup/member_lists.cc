@@ -80,6 +80,7 @@ std::string own_host_of(const env::Address& address, std::vector<std::string> na
 Result<std::vector<env::Address>> named_addresses(const std::vector<ListedVoter>& voters,
                                                   const library::ClientConfig& config) {
   std::vector<env::Address> addresses;
+  addresses.reserve(voters.size());
   for (const ListedVoter& voter : voters) addresses.push_back(voter.address);
   SystemSender sender(TRY(os::TlsClient::load_for_grpc(config.certificates)));
   const ServerRequest request{.path = "/version", .message = {}, .http = true};
@@ -105,6 +106,7 @@ std::string endpoints_for(std::vector<env::Address> members, const library::Clie
     if (env::may_name_several(endpoint) && std::ranges::count(members, endpoint) == 0) members.push_back(endpoint);
   }
   std::vector<std::string> urls;
+  urls.reserve(members.size());
   for (const env::Address& member : members)
     urls.push_back((config.certificates ? "https://" : "http://") + member.text());
   return absl::StrJoin(urls, ",");
