@@ -59,6 +59,9 @@ struct TlsPolicy {
   bool verifies_server = true;
   // Both ends may close only their sending side. An end of the input without TLS's closing alert breaks the connection.
   bool half_closes = false;
+  // The output consists of packets that begin with their length in four bytes, and no record holds parts of two. After
+  // each packet, kazoo waits for its socket, and overlooks what OpenSSL has left of a record until its next ping.
+  bool has_record_per_packet = false;
   // With CertificateTexts: a protocol that both ends agree on in an extension of TLS 1.3, and which is then
   // PeerInfo::alpn. Other programs ignore the extension, whereas a server of Go refuses an unknown name in ALPN.
   std::string own_protocol{};

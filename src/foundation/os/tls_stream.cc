@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <cstring>
+#include <ranges>
 #include <utility>
 
 #include <fmt/format.h>
@@ -569,7 +570,7 @@ void TlsStream::encode(size_t bytes, std::string& out) {
   encoded_ = &out;
   bool is_intact = true;
   while (bytes > 0 && is_intact) {
-    const size_t size = std::min(bytes, kRecord);
+    const size_t size = cut_at_packet_end(std::min(bytes, kRecord));
     is_intact = encrypt_record(size);
     bytes -= size;
   }
@@ -583,6 +584,24 @@ void TlsStream::encode(size_t bytes, std::string& out) {
   SSL_set_shutdown(ssl_, SSL_SENT_SHUTDOWN);
   if (state_ == State::Open) state_ = State::Closing;
   below_->close_after_flush();
+}
+
+// Text in the place of a packet, such as the answer to a four-letter word, counts as the start of a very long packet.
+size_t TlsStream::cut_at_packet_end(size_t size) {
+  constexpr size_t kLengthBytes = 4;
+  if (role_.policy == nullptr || !role_.policy->has_record_per_packet) return size;
+  if (rest_of_packet_ == 0) {
+    thread_local std::vector<std::string_view> pieces;
+    plain_.peek(pieces, kLengthBytes);
+    size_t length = 0;
+    for (const char byte : pieces | std::views::join | std::views::take(kLengthBytes)) {
+      length = (length << 8) | static_cast<uint8_t>(byte);
+    }
+    rest_of_packet_ = kLengthBytes + length;
+  }
+  size = std::min(size, rest_of_packet_);
+  rest_of_packet_ -= size;
+  return size;
 }
 
 // Small pieces are copied into a common record; large pieces are encrypted in place.

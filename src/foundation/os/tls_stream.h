@@ -136,6 +136,8 @@ class TlsStream final : public env::Connection, private env::ConnectionHandler, 
   bool is_plain(std::string_view bytes) const;
   void fail_handshake(Code code, std::string why);
   void encode(size_t bytes, std::string& out) override;
+  // Returns how many of the next `size` bytes may share a record; see TlsPolicy::has_record_per_packet.
+  size_t cut_at_packet_end(size_t size);
   // Encrypts the first `size` bytes of plain_ as one record, and consumes them. Returns false after an error.
   bool encrypt_record(size_t size);
   void flush();
@@ -169,6 +171,7 @@ class TlsStream final : public env::Connection, private env::ConnectionHandler, 
   std::string_view in_;                        // encrypted bytes for OpenSSL to read, during a call
   std::string unread_;                         // encrypted bytes that were not read before a pause
   Chain plain_;                                // written and not encrypted yet
+  size_t rest_of_packet_ = 0;                  // at the start of plain_
   Chain out_;                                  // records of handshakes and alerts for the connection below
   std::string* encoded_ = nullptr;             // takes all records instead of out_, during encode()
   size_t unsent_plain_ = 0;                    // bytes passed to write() since below_ had nothing unsent

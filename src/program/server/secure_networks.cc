@@ -46,6 +46,7 @@ os::TlsPolicy policy_of_port(ClientPort port, const config::TlsConfig& all, cons
                        .accepts_plain = tls.accepts_plain,
                        .port_name = fmt::format("the {} port", name_of_port(port)),
                        .log = log};
+  policy.has_record_per_packet = port == ClientPort::ZooKeeper;
   if (port == ClientPort::ZooKeeper) return policy;
   if (port == ClientPort::Etcd) policy.protocols.emplace_back("h2");
   policy.protocols.emplace_back("http/1.1");
