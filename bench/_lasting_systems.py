@@ -23,7 +23,6 @@ import built_once
 import consul_server
 import curator_programs
 import lasting_faults
-import machines
 import real_consul
 import recommended
 import zoo_cfg
@@ -122,7 +121,7 @@ class Witan(System, deployed.Witan):
             shown = machine.witan("context", "show", "--members")
             return dict(re.findall(r"(?m)^(endpoints|zookeeper) +(\S+)$", shown))
         names = [member.name for member in self.recommended.members]
-        return {"endpoints": ",".join(f"https://{name}:{recommended.ETCD_PORT}" for name in (*names, machines.SEED)),
+        return {"endpoints": ",".join(f"https://{name}:{recommended.ETCD_PORT}" for name in names),
                 "zookeeper": ",".join(f"{name}:{recommended.ZOOKEEPER_PORT}" for name in names)}
 
     def _curator(self, servers: str) -> Program:

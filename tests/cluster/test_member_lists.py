@@ -37,11 +37,16 @@ def test_etcdctl_reaches_each_entry_of_the_list(app):
     assert len(statuses) == 4 and len({one["Status"]["header"]["member_id"] for one in statuses}) == 3
 
 
+def test_list_of_own_names_lacks_the_common_name(recommended_three, app):
+    recommended_three.publish_own_names()
+    eventually(lambda: show(app, "--members")["endpoints"] == "https://n1:2379,https://n2:2379,https://n3:2379")
+
+
 def test_list_needs_no_quorum_and_keeps_members_that_are_down(recommended_three, app):
     first, second, third = recommended_three.members
     first.kill()
     second.kill()
     eventually(lambda: recommended_three.operator.consul("GET", "/v1/status/leader", member=third).json == "", 60)
     done = app.execute("witan", "context", "show", "--java", "--members")
-    assert f"zookeeper.connect={first.address}:2181,{second.address}:2181,{third.address}:2181\n" in done.stdout
+    assert f"zookeeper.connect={first.address}:2181,{second.address}:2181,n3:2181\n" in done.stdout
     assert "n1 is listed by its address" in done.stderr

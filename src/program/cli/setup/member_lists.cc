@@ -100,10 +100,13 @@ Result<std::vector<env::Address>> named_addresses(const std::vector<ListedVoter>
   return addresses;
 }
 
-// The context's names follow the members, so that a client also finds members that have moved or joined since.
+// The context's names follow IP addresses, so that a client also finds members that have moved. Own names need no such
+// help, which has a price: Go's client uses all entries in turn, so a faulty member may get twice its share of calls.
 std::string endpoints_for(std::vector<env::Address> members, const library::ClientConfig& config) {
+  const bool has_ip = std::ranges::any_of(members, [](const auto& member) { return env::is_ip_address(member.host); });
   for (const env::Address& endpoint : config.endpoints) {
-    if (env::may_name_several(endpoint) && std::ranges::count(members, endpoint) == 0) members.push_back(endpoint);
+    if (has_ip && env::may_name_several(endpoint) && std::ranges::count(members, endpoint) == 0)
+      members.push_back(endpoint);
   }
   std::vector<std::string> urls;
   urls.reserve(members.size());
