@@ -38,7 +38,7 @@ RECIPES = {
 }
 RECIPE_SHORT = (1, 15, 0)
 RECIPE_LONG = (16, 85, 20)
-KINDS = ("--library", "--consul", "--access", "--datacenters", "--restores", "--machines", *RECIPES)
+KINDS = ("--library", "--consul", "--access", "--datacenters", "--restores", "--machines", "--lasting", *RECIPES)
 MOST = 10_000_000  # maximum number of seeds in one run
 TWICE = 20  # every 20th world runs twice, and the results are compared
 # Deliberate bugs that random worlds must find, and the highest seed at which they must have found them. It is several
@@ -130,6 +130,9 @@ FOUND_WITH_RECIPE_WITHIN = {
     "copy-taken-for-move": (50, ["--machines"]),
     "predecessor-serves": (50, ["--machines"]),
     "drill-joins": (50, ["--machines"]),
+    "leader-judged-by-heartbeats": (100, ["--lasting"]),
+    "cut-off-member-keeps-clients": (100, ["--lasting"]),
+    "hanging-disk-keeps-clients": (100, ["--lasting"]),
 }
 
 
@@ -280,6 +283,7 @@ def add_arguments(command):
     kind.add_argument("--datacenters", action="store_true", help="worlds with two datacenters, agents and proxies")
     kind.add_argument("--restores", action="store_true", help="worlds whose cluster is restored under living clients")
     kind.add_argument("--machines", action="store_true", help="worlds whose machines found and repair their cluster")
+    kind.add_argument("--lasting", action="store_true", help="worlds whose faults last while a majority must serve")
     for flag, recipe in RECIPES.items():
         kind.add_argument(flag, action="store_true", help=f"worlds whose clients use the library's {recipe}")
     command.add_argument("--trace", action="store_true", help="with one seed: also print the log lines of the members")
@@ -298,6 +302,7 @@ def test(tally, jobs, worlds, library, consul, recipes):
     test_seeds(tally, jobs, recipes, "simulator with two datacenters", ["--datacenters"])
     test_seeds(tally, jobs, recipes, "simulator with restores", ["--restores"])
     test_seeds(tally, jobs, recipes, "simulator with machines", ["--machines"])
+    test_seeds(tally, jobs, recipes, "simulator with lasting faults", ["--lasting"])
     for flag, recipe in RECIPES.items():
         test_seeds(tally, jobs, recipes, f"simulator with {recipe}", [flag])
 

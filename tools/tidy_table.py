@@ -42,7 +42,7 @@ BELOW_API = (BASE, ENV, WIRE, AUTH)
 API_USES = (*BELOW_API, "foundation/proto", SERVING)
 # The client interface of node: client.h, and the headers of the types in it.
 NODE_CLIENT = headers("core/node", "client", "state_client", "caller", "requester", "outcome", "change_listener",
-                      "member_change", "member_status")
+                      "member_change", "member_progress", "member_status")
 API_SEES = (
     *NODE_CLIENT,
     *headers("core/store", "command", "types", "acl", "feature_level", "lease_holder", "range_index"),
@@ -74,7 +74,7 @@ MODULES = {
     "core/peer": Module((BASE, ENV, WIRE), RAFT_TYPES, ("protobuf",)),
     "core/node": Module((BASE, ENV, WIRE, AUTH, "core/raft", "core/store", "core/wal", "core/peer")),
     SERVING: Module(BELOW_API, API_SEES),
-    "services/status": Module((BASE, WIRE)),
+    "services/status": Module((BASE, WIRE), headers("core/node", "member_progress")),
     INVENTORY: Module((BASE, WIRE), ("core/store/quota_limits.h",)),
     REGISTRY: Module((BASE, ENV, WIRE)),
     MESH: Module((BASE, AUTH, WIRE), libraries=("openssl",)),

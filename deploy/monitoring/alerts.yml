@@ -33,6 +33,12 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} has no leader"}
+      # The causes that are left out have alerts of their own.
+      - alert: WitanMemberStalled
+        expr: witan_member_stalled{job=~"witan.*", cause!~"no_leader|disk"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} makes no progress: {{ $labels.cause }}"}
       - alert: WitanTwoClusters
         expr: max by (job) (witan_other_cluster_serves{job=~"witan.*"}) > 0
         for: 1m

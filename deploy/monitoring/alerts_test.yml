@@ -55,6 +55,18 @@ tests:
             exp_annotations: {summary: "n1 has no leader"}
   - interval: 1m
     input_series:
+      - series: 'witan_member_stalled{job="witan", instance="n1", cause="no_forwarding"}'
+        values: 1x30
+      - series: 'witan_member_stalled{job="witan", instance="n2", cause="no_leader"}'
+        values: 1x30
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: WitanMemberStalled
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, instance: n1, cause: no_forwarding}
+            exp_annotations: {summary: "n1 makes no progress: no_forwarding"}
+  - interval: 1m
+    input_series:
       - series: 'witan_other_cluster_serves{job="witan", instance="n1", address="10.0.0.2:2380", cluster="ab"}'
         values: 1x30
     alert_rule_test:

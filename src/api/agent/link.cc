@@ -69,6 +69,7 @@ class Link::Pending final : public env::Operation {
     if (!can_send()) return resend_in(kResendPause);
     client_ = link_.member_;
     machine_ = client_->machine();
+    times_out_at_ = link_.loop_.now() + api::consul::answer_timeout(request_.wait);
     call_ = client_->call(request_.bytes(), api::consul::answer_timeout(request_.wait),
                           [this](Result<wire::Http1Answer> answer) { on_answer(std::move(answer)); });
     if (request_.wait == Duration::zero()) timer_.start(kSlowAnswer, [this] { link_.on_doubt_(); });
@@ -78,7 +79,8 @@ class Link::Pending final : public env::Operation {
     call_.reset();
     const Attempt attempt = judge_attempt(answer);
     if (attempt == Attempt::Final) return finish(std::move(answer));
-    const bool is_unreachable = !answer && attempt == Attempt::NotApplied;
+    // A working member answers in time, if only with an error. Its probes may still pass a path that drops requests.
+    const bool is_unreachable = !answer && (attempt == Attempt::NotApplied || link_.loop_.now() >= times_out_at_);
     if (is_unreachable && client_ == link_.member_) link_.lose(answer.error().message);
     link_.on_doubt_();
     problem_ = answer ? answer->body : answer.error().message;
@@ -117,6 +119,7 @@ class Link::Pending final : public env::Operation {
   std::string problem_;   // of the last failed attempt
   Client client_;         // of the last attempt
   env::Address machine_;  // likewise
+  Instant times_out_at_;  // likewise
   std::unique_ptr<env::Operation> call_;
   env::Timer timer_;
 };

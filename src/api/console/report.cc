@@ -10,6 +10,7 @@
 #include "core/auth/judge.h"
 #include "core/store/acl.h"
 #include "services/status/member_metrics.h"
+#include "services/status/stall_errors.h"
 
 namespace witan::console {
 namespace {
@@ -61,13 +62,13 @@ void write_activity(wire::JsonWriter& out, const env::Activity& activity) {
   out.close(']').close('}');
 }
 
-void write_status(wire::JsonWriter& out, const node::Status& status) {
+void write_status(wire::JsonWriter& out, const node::Status& status, const node::MemberProgress& progress) {
   out.field("leader", status.leader.value).field("term", status.term).field("committed", status.commit_index);
   out.field("applied", status.applied_index).field("revision", status.revision.value);
   out.field("size", status.bytes_allocated).field("in_use", status.bytes_in_use).field("quota", status.quota_bytes);
   out.key("errors").open('[');
   if (status.holds_writes) out.value(store::kWritesAreHeld);
-  if (status.is_stalled()) out.value(health::kDiskHangs);
+  for (const std::string& error : health::errors_of(progress)) out.value(error);
   for (const store::AlarmChange& alarm : status.alarms) {
     const bool is_full = alarm.kind == store::AlarmKind::NoSpace;
     out.value(fmt::format("memberID:{} alarm:{}", alarm.member.value, is_full ? "NOSPACE" : "CORRUPT"));
@@ -87,7 +88,7 @@ struct Reporting {
 };
 
 void confirm_read(const std::shared_ptr<Reporting>& report, const node::Status& status) {
-  write_status(report->out, status);
+  write_status(report->out, status, report->context.client.progress());
   if (status.leader == kNoMember) return report->finish("there is no leader");
   env::Loop& loop = report->context.loop;
   loop.call_at(loop.now() + kConfirmationTimeout, [waiting = std::weak_ptr(report)] {

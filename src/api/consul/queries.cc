@@ -322,6 +322,13 @@ void Queries::end_all_waits() {
   for (auto it = waiters_.begin(); it != waiters_.end();) end_wait((it++)->second->key);
 }
 
+void Queries::end_consistent_waits() {
+  for (auto it = waiters_.begin(); it != waiters_.end();) {
+    const Waiter& waiter = *(it++)->second;
+    if (!waiter.options.stale() && !waiter.awaits_sync) end_wait(waiter.key);
+  }
+}
+
 void Queries::cancel(HttpKey key) {
   if (Waiter* const waiter = find(key)) {
     waiter->query->blocked.erase(key.connection);

@@ -58,6 +58,8 @@ class Queries final : private ViewObserver {
   // Ends the wait of a request as a timeout does. Unknown keys are ignored, also by cancel().
   void end_wait(HttpKey key);
   void end_all_waits();
+  // The same for the requests that do not allow a stale answer.
+  void end_consistent_waits();
   void cancel(HttpKey key);
   // Refuses the requests that have lost their rights, and answers the blocked requests whose rights have changed.
   void review_access();

@@ -27,6 +27,7 @@
 #include "api/consul/router.h"
 #include "api/consul/upstream.h"
 #include "core/serving/request_metrics.h"
+#include "core/serving/send_away.h"
 #include "core/store/feature_level.h"
 #include "services/checks/check_runner.h"
 #include "services/discovery/configured.h"
@@ -63,7 +64,7 @@ Result<> check_definitions(const Options& options) {
   return {};
 }
 
-class Server::Impl final : public HttpHandler {
+class Server::Impl final : public HttpHandler, private discovery::ViewObserver {
  public:
   // One of `member` and `upstream` is null.
   struct Role {
@@ -97,7 +98,8 @@ class Server::Impl final : public HttpHandler {
                                                   if (runner_) runner_->set_scripts(std::move(scripts));
                                                 },
                                                 parts_.log),
-        settings_timer_(loop) {
+        settings_timer_(loop), client_(client) {
+    live_.add(*this);
     if (parts_.prober) runner_.emplace(loop, live_, committer_, *parts_.prober, rng_.fork("probes"));
     if (role.member != nullptr) {
       context_.monitor = &monitor_.emplace(context_, std::move(parts_.setup));
@@ -257,6 +259,19 @@ class Server::Impl final : public HttpHandler {
     return is_internal(peer) ? std::string_view() : common_headers_;
   }
 
+  // Core G4. The state fails the waiting requests, and each failure ends its connection. An agent chooses its member
+  // by the answers to its reports, so its connections stay.
+  void on_progress() override { send_away_.on_progress(); }
+  bool sends_away(const env::PeerInfo& peer, Instant accepted) override {
+    return !is_internal(peer) && send_away_.may_close(accepted);
+  }
+  // A blocked query waits for no quorum, so it would never fail. After the end of its wait, it must confirm the view.
+  void end_unserved_requests() {
+    const node::MemberProgress progress = client_.progress();
+    if (progress.stall == node::Stall::Apply) http_.drop_requests_before(progress.gives_up_before(context_.loop.now()));
+    if (progress.stall != node::Stall::NoForwarding) queries_.end_consistent_waits();
+  }
+
   void on_input_ended(HttpKey key) override {
     end_wait(key);
     queries_.end_wait(key);
@@ -375,6 +390,8 @@ class Server::Impl final : public HttpHandler {
   std::optional<checks::CheckRunner> runner_;
   discovery::Configured configured_;
   env::Timer settings_timer_;
+  const node::StateClient& client_;
+  SendAway send_away_{context_.loop, client_, parts_.port, [this] { end_unserved_requests(); }};
   std::map<uint32_t, HttpKey> at_gate_;                    // by connection; the requests that wait for Gate::admit()
   std::map<uint32_t, std::pair<HttpKey, WaitPtr>> waits_;  // by connection
   bool settings_stored_ = false;

@@ -19,6 +19,10 @@
 #include "services/checks/prober.h"
 #include "services/discovery/options.h"
 
+namespace witan::api {
+class RefusingPort;
+}
+
 namespace witan::api::consul {
 
 class Upstream;
@@ -37,6 +41,7 @@ class Server final : public FrontEnd {
     AccessOptions access;
     Pages* pages = nullptr;                 // null: there is no console; must outlive the server
     std::unique_ptr<env::Dialer> dialer{};  // for the keys of auth methods and for recursors; may be null
+    RefusingPort* port = nullptr;           // of the clients; null: it never refuses; must outlive the server
   };
 
   // The registry of a member. `loop` and `client` must outlive the server. Requires that check_definitions() accepts

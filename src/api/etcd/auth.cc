@@ -84,7 +84,7 @@ void auth_status(Service& service, CallKey call, std::string_view message) {
     addition.set_trial(service.access().on_trial());
     service.transport().reply(call, response.SerializeAsString() + addition.SerializeAsString());
   };
-  service.client().view().leader == kNoMember ? answer() : service.client().sync(answer);
+  service.client().has_working_leader() ? service.client().sync(answer) : answer();
 }
 
 void auth_enable(Service& service, CallKey call, std::string_view message) {
@@ -160,7 +160,7 @@ void auth_authenticate(Service& service, CallKey call, std::string_view message)
     service.access().log_in(std::move(login), std::move(answer));
   };
   // Another member may have switched access control on just now.
-  const bool may_lag = !service.access().enabled() && service.client().view().leader != kNoMember;
+  const bool may_lag = !service.access().enabled() && service.client().has_working_leader();
   may_lag ? service.client().sync(std::move(log_in)) : log_in();
 }
 

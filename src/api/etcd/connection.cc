@@ -14,6 +14,7 @@
 #include "foundation/base/utf8.h"
 #include "foundation/wire/http1.h"
 #include "services/status/cluster_status.h"
+#include "services/status/stall_errors.h"
 
 namespace witan::api::etcd {
 namespace {
@@ -97,7 +98,7 @@ bool Connection::on_input_ended() {
   input_ended_ = now;
   for (auto& [stream, call] : calls_) call.source.end_input(now, now - call.received);
   if (pages_ != nullptr) pages_->on_input_ended();
-  end_streams({wire::GrpcStatus::Cancelled, "the client has ended its side of the connection"}, false);
+  end_streams({wire::GrpcStatus::Cancelled, "the client has ended its side of the connection"});
   close_by_ = std::min(close_by_, now + kCloseWithin);
   flush();
   return true;
@@ -239,7 +240,7 @@ std::optional<Status> Connection::refusal(const wire::GrpcCall& call, const Meth
   }
   const auto version = wire::find_metadata(call.metadata, "client-api-version");
   if (version && !is_utf8(*version)) return status_of(Error::InvalidClientVersion);
-  if (!require_leader || view.leader != kNoMember) return std::nullopt;
+  if (!require_leader || service_.client().has_working_leader()) return std::nullopt;
   if (service_.expects_leader_soon() && resumes_stream(call, *method)) return std::nullopt;
   return status_of(Error::NoLeader);
 }
@@ -248,14 +249,19 @@ void Connection::on_call(const wire::GrpcCall& call) {
   const Method* method = find_method(call.path);
   const bool require_leader = wire::find_metadata(call.metadata, "hasleader") == "true";
   if (method != nullptr) call.tag = service_.counts().started(*method, received_);
-  if (const auto status = refusal(call, method, require_leader)) return send_status(call.stream, *status);
+  if (const auto status = refusal(call, method, require_leader)) {
+    if (status->code == wire::GrpcStatus::Unavailable) send_away_if_stalled();
+    return send_status(call.stream, *status);
+  }
   Call& entry = calls_[call.stream.value];
   entry.method = method;
   if (method->open == lease_keep_alive) ++renewal_streams_;
   entry.require_leader = require_leader;
   entry.inquires_members = method->unary == cluster_member_list && is_inquiry(call);
-  entry.has_user_agent = method->open != nullptr && wire::find_metadata(call.metadata, "user-agent").has_value();
-  entry.received = received_;
+  const auto user_agent = method->open != nullptr ? wire::find_metadata(call.metadata, "user-agent") : std::nullopt;
+  entry.has_user_agent = user_agent.has_value();
+  entry.is_of_go = user_agent && user_agent->contains("grpc-go/");
+  entry.began = entry.received = received_;
   if (input_ended_) entry.source.half_close(*input_ended_);
   const std::string_view token = token_of_call(call.metadata);
   if (method->gate != Gate::Open && service_.access().may_lag_behind(token)) {
@@ -340,9 +346,7 @@ void Connection::on_large_message(wire::StreamId stream, size_t bytes) {
 }
 
 void Connection::resume_large_message(wire::StreamId stream, bool has_memory) {
-  if (has_memory) return pause_reading(stream, false);
-  if (StreamHandler* open = handler(stream)) open->on_cancel();
-  finish(stream, status_of(Error::TooManyRequests));
+  has_memory ? pause_reading(stream, false) : abort(stream, status_of(Error::TooManyRequests));
 }
 
 void Connection::begin_or_wait(wire::StreamId stream, std::string_view message) {
@@ -378,7 +382,7 @@ void Connection::on_cancel(wire::StreamId stream) {
   callers_.end(stream, {wire::GrpcStatus::Cancelled, {}});
   const auto it = calls_.find(stream.value);
   if (it == calls_.end()) return;
-  if (it->second.handler != nullptr) it->second.handler->on_cancel();
+  it->second.handler != nullptr ? it->second.handler->on_cancel() : send_away_if_stalled();
   end(stream);
 }
 
@@ -409,41 +413,90 @@ void Connection::end(wire::StreamId stream) {
   calls_.erase(it);
 }
 
-// The calls that have a handler or wait for one, in order.
-std::vector<int32_t> Connection::streams(bool leaderless_only) const {
+template <class Filter>
+std::vector<int32_t> Connection::calls_where(Filter matches) const {
   std::vector<int32_t> streams;
   for (const auto& [stream, call] : calls_) {
-    if (call.method->open == nullptr) continue;
-    if (!leaderless_only || (call.require_leader && call.method->streaming)) streams.push_back(stream);
+    if (matches(call)) streams.push_back(stream);
   }
   std::ranges::sort(streams);
   return streams;
 }
 
+// The calls that have a handler or wait for one, in order.
+std::vector<int32_t> Connection::streams() const {
+  return calls_where([](const Call& call) { return call.method->open != nullptr; });
+}
+
 void Connection::on_access() {
-  for (const int32_t stream : streams(false)) {
+  for (const int32_t stream : streams()) {
     if (StreamHandler* open = handler(wire::StreamId(stream))) open->on_access();
   }
 }
 
 void Connection::try_out() {
-  for (const int32_t stream : streams(false)) {
+  for (const int32_t stream : streams()) {
     if (StreamHandler* open = handler(wire::StreamId(stream))) open->try_out();
   }
 }
 
-void Connection::end_streams(const Status& status, bool leaderless_only) {
-  for (const int32_t stream : streams(leaderless_only)) {
-    if (StreamHandler* open = handler(wire::StreamId(stream))) open->on_cancel();
-    finish(wire::StreamId(stream), status);
-  }
+void Connection::abort(wire::StreamId stream, const Status& status) {
+  if (StreamHandler* open = handler(stream)) open->on_cancel();
+  finish(stream, status);
 }
 
-void Connection::cancel_leaderless() { end_streams(status_of(Error::NoLeader), true); }
+void Connection::end_streams(const Status& status) {
+  for (const int32_t stream : streams()) abort(wire::StreamId(stream), status);
+}
+
+// ---- a member without progress ------------------------------------------------------------------
+
+// GOAWAY leaves together with the failure. Otherwise the client would repeat its call here, and wait once more.
+//
+// A connection that was made during the episode stays at its first failure. Go's client with a list of members always
+// comes back, and each new connection restarts its round at a random member. So it could wait here many times in a row.
+void Connection::send_away_if_stalled() {
+  const node::MemberProgress progress = service_.client().progress();
+  if (is_sent_away_ || progress.serves()) return;
+  if (accepted_ > progress.episode_began && !std::exchange(has_failed_, true)) return;
+  if (!owner_.may_send_away(accepted_)) return;
+  is_sent_away_ = true;
+  session_.go_away(service_.loop().now());
+  touched();
+}
+
+// The state ends the unary calls, because only the state knows whether a write has left the member. Without a leader, a
+// stream that has not asked for one is no reason to leave, as in etcd.
+void Connection::end_unserved_calls() {
+  const node::MemberProgress progress = service_.client().progress();
+  const Instant limit = progress.gives_up_before(service_.loop().now());
+  const auto has_waited = [&](const Call& call) {
+    if (call.began >= limit) return false;
+    if (!call.method->is_ongoing) return progress.stall == node::Stall::Apply;
+    const bool needs_leader = call.require_leader || call.method->open == lease_keep_alive;
+    return progress.is_behind() || (progress.stall == node::Stall::NoLeader && needs_leader);
+  };
+  const auto end_calls = [this](const std::vector<int32_t>& streams) {
+    for (const int32_t stream : streams) {
+      if (calls_.contains(stream)) abort(wire::StreamId(stream), unserved_status(calls_.at(stream)));
+    }
+  };
+  end_calls(calls_where(has_waited));
+  // The streams follow the other calls to the next member. Reads of this member's own state, such as a backup, finish.
+  if (is_sent_away_) end_calls(calls_where([](const Call& call) { return call.method->is_ongoing; }));
+}
+
+// Go's client ends a watch for good at "no leader", and resumes the watch at another member after any other text. If no
+// member has a leader, the refusal of the new stream has the text of etcd.
+Status Connection::unserved_status(const Call& call) const {
+  if (!call.method->is_ongoing) return status_of(Error::Timeout);
+  if (call.require_leader && call.method->streaming && !call.is_of_go) return status_of(Error::NoLeader);
+  return {wire::GrpcStatus::Unavailable, health::stall_error(service_.client().progress().stall)};
+}
 
 void Connection::stop() {
   session_.go_away(service_.loop().now());
-  end_streams(status_of(Error::Stopped), false);
+  end_streams(status_of(Error::Stopped));
   touched();
 }
 
@@ -484,6 +537,8 @@ void Connection::pause_reading(wire::StreamId stream, bool paused) {
 }
 
 void Connection::finish(wire::StreamId stream, const Status& status) {
+  // A call that was cancelled has counted as a failure already.
+  if (status.code == wire::GrpcStatus::Unavailable && calls_.contains(stream.value)) send_away_if_stalled();
   large_reads_.on_answer(stream, 0);
   send_status(stream, callers_.end(stream, status));
   end(stream);

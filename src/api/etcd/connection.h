@@ -38,6 +38,8 @@ class ConnectionOwner {
   virtual void flush_later(uint32_t connection) = 0;
   // The connection is closed. The owner must destroy it, but not within this call.
   virtual void closed(uint32_t connection) = 0;
+  // See SendAway::may_close().
+  virtual bool may_send_away(Instant accepted) = 0;
 };
 
 class Connection final : private env::ConnectionHandler, private wire::GrpcHandler, private MemoryHolder {
@@ -68,8 +70,8 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
 
   // Writes the session's output to the socket.
   void flush();
-  // Ends every stream whose client requested `hasleader`, because no leader is known.
-  void cancel_leaderless();
+  // Called regularly while the member makes no progress. Ends the calls that have waited for the member (core G4).
+  void end_unserved_calls();
   // Calls StreamHandler::on_access() of all open calls.
   void on_access();
   // Calls StreamHandler::try_out() of all open calls.
@@ -83,12 +85,14 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   struct Call {
     const Method* method = nullptr;
     bool require_leader = false;
+    bool is_of_go = false;                   // only set for calls with a handler
     bool inquires_members = false;           // MemberList of `witan status`
     bool has_user_agent = false;             // only set for calls with a handler
     bool has_request = false;                // of a unary call; a second message is ignored
     std::unique_ptr<StreamHandler> handler;  // null for unary calls, and before admit()
-    Instant received;                        // the arrival of the last message
-    size_t request_bytes = 0;                // counted in unanswered_
+    Instant began;
+    Instant received;          // the arrival of the last message
+    size_t request_bytes = 0;  // counted in unanswered_
     node::RequesterSource source;
   };
 
@@ -136,8 +140,17 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   void begin_read(wire::StreamId stream, std::string_view message);
   void begin_waiting();
   void end(wire::StreamId stream);
-  std::vector<int32_t> streams(bool leaderless_only) const;
-  void end_streams(const Status& status, bool leaderless_only);
+  std::vector<int32_t> streams() const;
+  void end_streams(const Status& status);
+  // Ends a call that its handler has not finished.
+  void abort(wire::StreamId stream, const Status& status);
+  // The calls for which `matches` holds, in order.
+  template <class Filter>
+  std::vector<int32_t> calls_where(Filter matches) const;
+  // The status that ends a call of a member without progress.
+  Status unserved_status(const Call& call) const;
+  // A call has failed or was cancelled. Asks the client to leave if the member makes no progress, the likely cause.
+  void send_away_if_stalled();
   void touched();
   void begin_close();
   void arm_timer();
@@ -147,6 +160,7 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   ConnectionOwner& owner_;
   const uint32_t id_;
   const PortKind port_;
+  const Instant accepted_ = service_.loop().now();
   std::unique_ptr<env::Connection> socket_;
   const std::string client_{env::client_of(socket_->peer().remote)};
   Callers callers_{service_.access(), socket_->peer()};
@@ -165,8 +179,10 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   // Handlers of ended calls. They are destroyed at the end of the turn, because one of their methods may still be
   // running.
   std::vector<std::unique_ptr<StreamHandler>> ended_;
-  Instant received_;      // the arrival of the last bytes
-  bool in_turn_ = false;  // flush() runs at the end of this turn
+  Instant received_;         // the arrival of the last bytes
+  bool in_turn_ = false;     // flush() runs at the end of this turn
+  bool has_failed_ = false;  // see send_away_if_stalled()
+  bool is_sent_away_ = false;
   bool paused_ = false;
   bool closing_ = false;
   std::optional<Instant> input_ended_;

@@ -10,6 +10,7 @@
 #include "api/etcd/counts.h"
 #include "api/etcd/service.h"
 #include "services/status/cluster_status.h"
+#include "services/status/stall_errors.h"
 
 namespace witan::api::etcd {
 namespace {
@@ -84,8 +85,6 @@ void check_status(std::shared_ptr<HealthCheck> work, Check check) {
     std::optional<std::string> error;
     if (check == Check::NotLearner) {
       if (work->service.client().view().is_plain_learner()) error = "not supported for learner";
-    } else if (check == Check::Disk) {
-      if (status.is_stalled()) error = health::kDiskHangs;
     } else if (std::ranges::any_of(status.alarms, [](const auto& a) { return a.kind == store::AlarmKind::Corrupt; })) {
       error = "alarm activated: CORRUPT";
     }
@@ -94,9 +93,22 @@ void check_status(std::shared_ptr<HealthCheck> work, Check check) {
   });
 }
 
+// Returns the error of a check that the member's judgement of its progress already decides (core G2). The other checks
+// ask the state, which does not answer while its apply is stuck.
+std::optional<std::string> known_error(Check check, const node::MemberProgress& progress) {
+  if (check == Check::Disk) return progress.disk_hangs ? std::optional<std::string>(health::kDiskHangs) : std::nullopt;
+  const bool fails =
+      progress.stall == node::Stall::Apply || (check == Check::QuorumRead && progress.stall != node::Stall::None);
+  return fails ? std::optional(health::stall_error(progress.stall)) : std::nullopt;
+}
+
 void run_next(std::shared_ptr<HealthCheck> work) {
   if (work->next == work->checks.size()) return finish(*work);
   const Check check = work->checks[work->next].check;
+  if (const auto error = known_error(check, work->service.client().progress()); error || check == Check::Disk) {
+    work->note(error);
+    return run_next(std::move(work));
+  }
   if (check != Check::LocalRead && check != Check::QuorumRead) return check_status(std::move(work), check);
   const auto consistency = check == Check::LocalRead ? node::Consistency::Local : node::Consistency::Linearizable;
   Service& service = work->service;
@@ -142,7 +154,8 @@ void serve_health(Service& service, CallKey call, HttpTarget target) {
       if (!target.has("exclude", name)) return answer_health(service, call, fmt::format("ALARM {}", name));
     }
     const bool local = target.has("serializable", "true");
-    if (!local && status.is_stalled()) return answer_health(service, call, std::string(health::kDiskHangs));
+    const std::vector<std::string> stalls = health::errors_of(service.client().progress());
+    if (!local && !stalls.empty()) return answer_health(service, call, stalls.front());
     if (!local && status.leader == kNoMember) return answer_health(service, call, "RAFT NO LEADER");
     try_read(service, local ? node::Consistency::Local : node::Consistency::Linearizable,
              [&service, call](const std::optional<std::string>& error) {

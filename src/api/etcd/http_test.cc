@@ -54,6 +54,21 @@ class HttpTest : public ::testing::Test {
   Server server;
 };
 
+TEST_F(HttpTest, ProbesFollowTheJudgementOfProgress) {
+  const auto status_of = [this](const std::string& path) { return ask("GET " + path).substr(9, 3); };
+  client.set_progress({.stall = node::Stall::NoEntries});
+  EXPECT_THAT(ask("GET /readyz"), ::testing::HasSubstr("[-]linearizable_read failed: this member makes no progress"));
+  EXPECT_EQ(status_of("/health"), "503");
+  for (const char* path : {"/livez", "/health?serializable=true", "/readyz?exclude=linearizable_read"}) {
+    EXPECT_EQ(status_of(path), "200") << path;
+  }
+  client.set_progress({.disk_hangs = true});
+  EXPECT_THAT(ask("GET /readyz"), ::testing::HasSubstr("[-]disk failed: the disk of the log hangs"));
+  EXPECT_EQ(status_of("/livez"), "200");
+  client.set_progress({.stall = node::Stall::Apply});
+  EXPECT_EQ(status_of("/livez"), "503");
+}
+
 TEST_F(HttpTest, AHealthyMemberPassesAllProbes) {
   EXPECT_THAT(ask("GET /health"), AllOf(StartsWith("HTTP/1.1 200 OK\r\nContent-Type: text/plain; charset=utf-8\r\n"),
                                         EndsWith("\r\n\r\n{\"health\":\"true\",\"reason\":\"\"}")));

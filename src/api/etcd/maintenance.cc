@@ -7,6 +7,7 @@
 #include "api/etcd/handlers.h"
 #include "foundation/proto/etcd/rpc.pb.h"
 #include "services/status/cluster_status.h"
+#include "services/status/stall_errors.h"
 
 namespace witan::api::etcd {
 namespace {
@@ -43,7 +44,7 @@ void reply_status(Service& service, CallKey call, const node::Status& status) {
   response.mutable_downgradeinfo()->set_enabled(false);
   if (status.leader == kNoMember) response.add_errors(std::string(text_of(Error::NoLeader)));
   if (status.holds_writes) response.add_errors(std::string(store::kWritesAreHeld));
-  if (status.is_stalled()) response.add_errors(std::string(health::kDiskHangs));
+  for (std::string& error : health::errors_of(service.client().progress())) response.add_errors(std::move(error));
   for (const store::AlarmChange& alarm : status.alarms) {
     response.add_errors(
         fmt::format("memberID:{} alarm:{}", alarm.member.value, AlarmType_Name(alarm_type(alarm.kind))));

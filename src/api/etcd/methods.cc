@@ -14,7 +14,11 @@ constexpr Method stream(std::string_view path, Gate gate, StreamOpener opener, b
 }
 // A unary call with a handler object, because it waits before it answers.
 constexpr Method waiting(std::string_view path, Gate gate, StreamOpener opener) {
-  return {.path = path, .gate = gate, .open = opener};
+  return {.path = path, .gate = gate, .open = opener, .is_ongoing = true};
+}
+constexpr Method ongoing(Method method) {
+  method.is_ongoing = true;
+  return method;
 }
 constexpr Method audited(Method method) {
   method.audited = true;
@@ -30,10 +34,10 @@ constexpr auto kMethods = [] {
       audited(unary("/etcdserverpb.KV/DeleteRange", Gate::Judged, kv_delete_range)),
       audited(unary("/etcdserverpb.KV/Txn", Gate::Judged, kv_txn)),
       audited(unary("/etcdserverpb.KV/Compact", Gate::Compact, kv_compact)),
-      stream("/etcdserverpb.Watch/Watch", Gate::Judged, watch_watch),
+      ongoing(stream("/etcdserverpb.Watch/Watch", Gate::Judged, watch_watch)),
       audited(unary("/etcdserverpb.Lease/LeaseGrant", Gate::Judged, lease_grant)),
       audited(unary("/etcdserverpb.Lease/LeaseRevoke", Gate::Judged, lease_revoke)),
-      stream("/etcdserverpb.Lease/LeaseKeepAlive", Gate::Judged, lease_keep_alive),
+      ongoing(stream("/etcdserverpb.Lease/LeaseKeepAlive", Gate::Judged, lease_keep_alive)),
       unary("/etcdserverpb.Lease/LeaseTimeToLive", Gate::User, lease_time_to_live),
       unary("/etcdserverpb.Lease/LeaseLeases", Gate::User, lease_leases),
       audited(unary("/etcdserverpb.Cluster/MemberAdd", Gate::Operator, cluster_member_add)),
@@ -84,7 +88,7 @@ constexpr auto kMethods = [] {
       audited(waiting("/v3electionpb.Election/Campaign", Gate::Judged, election_campaign)),
       audited(unary("/v3electionpb.Election/Proclaim", Gate::Judged, election_proclaim)),
       unary("/v3electionpb.Election/Leader", Gate::Judged, election_leader),
-      stream("/v3electionpb.Election/Observe", Gate::Judged, election_observe),
+      ongoing(stream("/v3electionpb.Election/Observe", Gate::Judged, election_observe)),
       audited(unary("/v3electionpb.Election/Resign", Gate::Judged, election_resign)),
       unary("/grpc.health.v1.Health/Check", Gate::Open, health_check),
       stream("/grpc.health.v1.Health/Watch", Gate::Open, health_watch),

@@ -16,6 +16,10 @@ namespace witan::env {
 class Metrics;
 }
 
+namespace witan::api {
+class RefusingPort;
+}
+
 namespace witan::api::etcd {
 
 // Versions in the responses of Status and Snapshot. Clients choose features by them.
@@ -47,7 +51,8 @@ struct Options {
   // Host names that lead to the members also after their IP addresses have changed, for MemberList.
   std::vector<std::string> lasting_names;
   AccessOptions access;
-  Pages* pages = nullptr;  // null: there is no console; must outlive the server
+  Pages* pages = nullptr;        // null: there is no console; must outlive the server
+  RefusingPort* port = nullptr;  // of the clients; null: it never refuses; must outlive the server
   // For the tools of etcd. If null, they receive the same file as `witan backup`.
   MakeSnapshotContainer foreign_snapshots = nullptr;
 };

@@ -12,8 +12,6 @@ Server::Server(env::Loop& loop, node::Client& client, const Options& options, Lo
   trial_rounds_.set_running(service_.access().on_trial());
 }
 
-Server::~Server() { loop_.cancel(leaderless_timer_); }
-
 void Server::accept(std::unique_ptr<env::Connection> connection, PortKind port) {
   if (const std::string_view why = connections_.refusal(); !why.empty()) {
     service_.refusals().add(loop_.now(), connection->peer().remote, why);
@@ -125,23 +123,9 @@ void Server::on_access() {
   connections_.for_each([](Connection& connection) { connection.on_access(); });
 }
 
-// Streams with `hasleader` are cancelled only after three election timeouts without a leader, because reconnecting
-// costs far more than waiting (etcd, server/etcdserver/api/v3rpc/interceptor.go: monitorLeader).
 void Server::on_view(const node::View& view) {
   const bool had_leader = std::exchange(has_leader_, view.leader != kNoMember);
-  if (has_leader_) {
-    loop_.cancel(leaderless_timer_);
-    leaderless_timer_ = 0;
-  } else if (leaderless_timer_ == 0) {
-    if (had_leader) service_.on_leader_lost();
-    const Instant when = loop_.now() + 3 * service_.options().election_timeout;
-    leaderless_timer_ = loop_.call_at(when, [this] { cancel_leaderless(); });
-  }
-}
-
-void Server::cancel_leaderless() {
-  leaderless_timer_ = 0;
-  connections_.for_each([](Connection& connection) { connection.cancel_leaderless(); });
+  if (had_leader && !has_leader_) service_.on_leader_lost();
 }
 
 }  // namespace witan::api::etcd

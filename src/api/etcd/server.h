@@ -13,6 +13,7 @@
 #include "core/serving/access/trial_rounds.h"
 #include "core/serving/connection_table.h"
 #include "core/serving/front_end.h"
+#include "core/serving/send_away.h"
 #include "foundation/base/log.h"
 #include "foundation/env/loop.h"
 #include "foundation/env/network.h"
@@ -26,7 +27,7 @@ class Server final : public FrontEnd, public Transport, public node::ChangeListe
   // Registers itself as the client's listener.
   Server(env::Loop& loop, node::Client& client, const Options& options, Logger log);
   // Closes all open connections.
-  ~Server() override;
+  ~Server() override = default;
 
   // Serves a connection. The connection is closed at once if the server is stopping or has Options::max_connections.
   void accept(std::unique_ptr<env::Connection> connection) override {
@@ -70,6 +71,7 @@ class Server final : public FrontEnd, public Transport, public node::ChangeListe
   void on_gap(store::Revision from, store::Revision to) override;
   void on_view(const node::View& view) override;
   void on_access() override;
+  void on_progress() override { send_away_.on_progress(); }
   void on_stop() override {
     stop([] {});
   }
@@ -77,16 +79,18 @@ class Server final : public FrontEnd, public Transport, public node::ChangeListe
   // ConnectionOwner
   void flush_later(uint32_t connection) override { connections_.flush_later(connection); }
   void closed(uint32_t connection) override { connections_.remove_later(connection); }
+  bool may_send_away(Instant accepted) override { return send_away_.may_close(accepted); }
 
   Connection* find(CallKey call) const { return connections_.find(call.connection); }
-  void cancel_leaderless();
 
   env::Loop& loop_;
   node::Client& client_;
   Service service_;
   ConnectionTable<Connection> connections_;
   bool has_leader_ = true;  // in the last view; the election before the first view counts like any other
-  env::TimerId leaderless_timer_ = 0;
+  SendAway send_away_{loop_, client_, service_.options().port, [this] {
+                        connections_.for_each([](Connection& connection) { connection.end_unserved_calls(); });
+                      }};
   TrialRounds trial_rounds_{loop_, [this] { return connections_.sorted_ids(); },
                             [this](uint32_t id) {
                               if (Connection* const connection = connections_.find(id)) connection->try_out();

@@ -170,6 +170,13 @@ TEST_F(ServerTest, CallsWithHasleaderFailWithoutALeader) {
   EXPECT_EQ(stream.message(), "etcdserver: no leader");
 }
 
+// Begins an episode after the patience has passed for all earlier calls.
+void stall(TestLoop& loop, FakeClient& client, node::Stall cause) {
+  loop.run_for(milliseconds(2100));
+  client.set_progress({.stall = cause, .episode_began = loop.now(), .patience = seconds(2)});
+  loop.run();
+}
+
 TEST_F(ServerTest, ForeignClientResumesItsWatchDuringAnElection) {
   const wire::GrpcClientConnection::Headers of_go = {{"hasleader", "true"}, {"user-agent", "grpc-go/1.64.0"}};
   Peer peer(loop, server);
@@ -183,30 +190,55 @@ TEST_F(ServerTest, ForeignClientResumesItsWatchDuringAnElection) {
   EXPECT_EQ(login_error(), "etcdserver: no leader");
   EXPECT_EQ(peer.call(kWatch, watch_of("k"), of_go).message(), "etcdserver: no leader");
   EXPECT_FALSE(peer.client.answer(early).closed);
-  loop.run_for(seconds(2));
+  stall(loop, client, node::Stall::NoLeader);
   peer.pump();
-  EXPECT_EQ(peer.client.answer(early).message(), "etcdserver: no leader");
+  EXPECT_EQ(peer.client.answer(early).status(), GrpcStatus::Unavailable);
 }
 
-TEST_F(ServerTest, StreamsWithHasleaderEndAfterThreeElectionTimeoutsWithoutALeader) {
-  Peer peer(loop, server);
-  const StreamId wants = peer.client.start(kWatch, {{"hasleader", "true"}});
-  peer.client.send(wants, watch_of("k").SerializeAsString());
-  const StreamId patient = peer.client.start(kWatch);
-  peer.client.send(patient, watch_of("k").SerializeAsString());
+StreamId start_watch(Peer& peer, const GrpcClientConnection::Headers& headers = {}) {
+  const StreamId stream = peer.client.start(kWatch, headers);
+  peer.client.send(stream, watch_of("k").SerializeAsString());
   peer.pump();
+  return stream;
+}
+
+TEST_F(ServerTest, StreamsWithHasleaderEndWhenTheMemberHasLongHadNoLeader) {
+  Peer wants(loop, server);
+  Peer patient(loop, server);
+  Peer go(loop, server);
+  const StreamId of_wants = start_watch(wants, {{"hasleader", "true"}});
+  const StreamId of_patient = start_watch(patient);
+  const StreamId of_go = start_watch(go, {{"hasleader", "true"}, {"user-agent", "grpc-go/1.70.0"}});
   client.set_view({.leader = kNoMember, .term = 4});
-  loop.run_for(milliseconds(2900));
-  client.set_view({.leader = MemberId(7), .term = 5});  // before the third election timeout ends
-  loop.run_for(milliseconds(3100));
-  peer.pump();
-  EXPECT_FALSE(peer.client.answer(wants).closed);
-  client.set_view({.leader = kNoMember, .term = 5});
-  loop.run_for(milliseconds(3100));
-  peer.pump();
-  EXPECT_TRUE(peer.client.answer(wants).closed);
-  EXPECT_EQ(peer.client.answer(wants).message(), "etcdserver: no leader");
-  EXPECT_FALSE(peer.client.answer(patient).closed);
+  stall(loop, client, node::Stall::NoLeader);
+  for (Peer* peer : {&wants, &go}) peer->pump();
+  loop.run_for(seconds(60));
+  patient.pump();
+  EXPECT_EQ(wants.client.answer(of_wants).message(), "etcdserver: no leader");
+  EXPECT_EQ(wants.client.goaway_code(), 0);
+  EXPECT_EQ(go.client.answer(of_go).status(), GrpcStatus::Unavailable);
+  EXPECT_EQ(go.client.answer(of_go).message(), "this member makes no progress: it has no leader");
+  EXPECT_FALSE(patient.client.answer(of_patient).closed);
+  EXPECT_LT(patient.client.goaway_code(), 0);
+}
+
+TEST_F(ServerTest, MemberThatIsBehindEndsEveryWatchAndSparesYoungConnections) {
+  Peer old(loop, server);
+  const StreamId of_old = start_watch(old);
+  stall(loop, client, node::Stall::NoEntries);
+  old.pump();
+  EXPECT_EQ(old.client.answer(of_old).status(), GrpcStatus::Unavailable);
+  EXPECT_EQ(old.client.goaway_code(), 0);
+  loop.run_for(seconds(1));
+  Peer young(loop, server);
+  const StreamId of_young = start_watch(young, {{"hasleader", "true"}});
+  EXPECT_EQ(young.client.answer(of_young).message(), "etcdserver: no leader");
+  loop.run_for(seconds(3));
+  young.pump();
+  EXPECT_LT(young.client.goaway_code(), 0);
+  loop.run_for(seconds(2));
+  start_watch(young, {{"hasleader", "true"}});
+  EXPECT_EQ(young.client.goaway_code(), 0);
 }
 
 TEST_F(ServerTest, AClientApiVersionThatIsNotUtf8IsRefused) {

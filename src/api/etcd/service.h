@@ -126,6 +126,7 @@ struct Method {
   UnaryHandler unary = nullptr;  // exactly one of `unary` and `open` is set
   StreamOpener open = nullptr;
   bool streaming = false;     // a stream in etcd's API; false for unary calls that wait
+  bool is_ongoing = false;    // a call stays open, and depends on the changes of the cluster
   bool for_learners = false;  // a learner serves the method; Range also checks its request
 };
 

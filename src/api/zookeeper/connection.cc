@@ -216,6 +216,7 @@ void Connection::on_connect(std::string_view packet) {
     ++context_.local_sessions;
     return open(*local);
   }
+  if (context_.client.progress().is_behind()) return close("this member makes no progress");
   stage_ = Stage::Opening;
   const auto* attach = std::get_if<store::SessionAttach>(&step);
   const store::Body body = attach != nullptr ? store::Body(*attach) : store::Body(std::get<store::SessionOpen>(step));

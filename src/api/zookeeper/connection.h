@@ -49,6 +49,8 @@ class Connection final : private env::ConnectionHandler, private MemoryHolder {
   const std::string& address() const { return authentication_.identities().address(); }
   store::LeaseId session() const { return session_.id; }
   bool is_read_only() const { return session_.read_only; }
+  // True if the connection has a session that is not read-only, or is opening one.
+  bool needs_cluster() const { return stage_ == Stage::Opening || (stage_ == Stage::Open && !session_.read_only); }
   // Returns false if `silence` is more than half of the session timeout, because the client needs the other half to
   // find another member.
   bool can_wait(Duration silence) const { return 2 * silence <= milliseconds(session_.timeout_ms); }

@@ -95,6 +95,15 @@ void Server::on_access() {
   connections_.for_each([](Connection& connection) { connection.on_access(); });
 }
 
+// Core G4. The sessions of a member that is behind would read old data and miss their events. Without a leader they
+// stay, as far as core L6a allows. No port refuses, because each client has a list of members.
+void Server::on_progress() {
+  if (!client_.progress().is_behind()) return;
+  connections_.for_each([](Connection& connection) {
+    if (connection.needs_cluster()) connection.close("this member makes no progress");
+  });
+}
+
 void Server::on_session(const node::SessionNews& news) {
   const auto it = sessions_.find(news.id);
   if (it == sessions_.end()) return;
@@ -151,7 +160,7 @@ void Server::become_read_only() {
 std::string_view Server::mode() const {
   if (connections_.stopping()) return "null";
   if (context_.read_only) return "ro";
-  return client_.view().leader == kNoMember ? "null" : "rw";
+  return client_.view().leader == kNoMember || client_.progress().is_behind() ? "null" : "rw";
 }
 
 ServerStatistics Server::statistics() const {

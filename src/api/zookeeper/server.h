@@ -69,6 +69,7 @@ class Server final : public node::ChangeListener, private ConnectionOwner, priva
   void on_view(const node::View& view) override;
   void on_session(const node::SessionNews& news) override;
   void on_access() override;
+  void on_progress() override;
   void on_stop() override {
     stop([] {});
   }

@@ -24,6 +24,7 @@ witan_module(
           founding/peer_messenger.cc founding/first_start.cc founding/origin.cc founding/arrival.cc
           founding/lineage.cc founding/start_check.cc founding/drill.cc address_file.cc
           consensus/inquiry.cc consensus/succession.cc consensus/vote_gate.cc consensus/seed_watch.cc
+          consensus/leader_calls.cc consensus/progress_rules.cc consensus/progress_watch.cc
   HEADERS bootstrap.h caller.h calls.h change_listener.h client.h data_directory.h first_level.h identity.h
           member_change.h member_status.h membership.h node.h observer.h outcome.h requester.h state_client.h survivor.h
           api/local_client.h
@@ -49,12 +50,13 @@ witan_module(
           consensus/member_finder.h naming_log.h founding/peer_messenger.h founding/first_start.h founding/origin.h
           founding/arrival.h founding/lineage.h founding/start_check.h founding/drill.h address_file.h
           consensus/inquiry.h consensus/succession.h consensus/vote_gate.h consensus/seed_watch.h
+          consensus/leader_calls.h consensus/progress_rules.h consensus/progress_watch.h member_progress.h
   TESTS access_test.cc calls_test.cc change_test.cc data_directory_test.cc feature_level_test.cc first_level_test.cc
         lease_end_test.cc membership_test.cc node_test.cc requester_test.cc session_test.cc survivor_test.cc
         consensus/change_requests_test.cc consensus/cluster_clock_test.cc consensus/leader_stats_test.cc
         consensus/leadership_transfer_test.cc consensus/log_end_query_test.cc consensus/membership_server_test.cc
         consensus/proposal_appender_test.cc consensus/proposal_sender_test.cc consensus/raft_driver_test.cc
-        consensus/record_publisher_test.cc
+        consensus/record_publisher_test.cc consensus/progress_rules_test.cc
         state/digests_test.cc state/lease_deadlines_test.cc state/lease_ends_test.cc state/long_work_test.cc
         state/pending_proposals_test.cc state/request_times_test.cc state/state_counters_test.cc
         state/state_rebuild_test.cc state/backup_age_test.cc state/read_queue_test.cc

@@ -58,6 +58,8 @@ class ChangeListener {
   virtual void on_session(const SessionNews& /*news*/) {}
   // StateClient::judge() has changed, at this place in the sequence. No gap hides it.
   virtual void on_access() {}
+  // StateClient::progress() has changed. This call is not in the sequence, because the state's loop may be stuck.
+  virtual void on_progress() {}
   // The member is stopping: finish streams, and accept no new requests.
   virtual void on_stop() = 0;
 };

@@ -13,6 +13,7 @@
 //   outcome.h          results of proposals and reads
 //   change_listener.h  changes that the member delivers, and past changes
 //   member_change.h    changes of the membership
+//   member_progress.h  whether the member can serve
 //   member_status.h    reports for operators
 #pragma once
 

@@ -35,9 +35,6 @@ struct Status {
   int64_t quota_bytes = 0;      // 0: none
   std::vector<store::AlarmChange> alarms;
   bool holds_writes = false;  // after a restore (core B6)
-  Duration disk_wait{};       // the age of the unfinished write of the log
-
-  bool is_stalled() const { return disk_wait >= kStallLimit; }
 };
 
 // The state of this member for operators who use ZooKeeper's tools.

@@ -94,7 +94,8 @@ struct Node::Core {
   std::optional<founding::StartCheck> start_check;
   bool is_published = false;  // the membership has this member's present address
   Task displaced;
-  ClientId clients = 0;  // made so far
+  std::vector<ClientAddress> clients;  // made so far
+  Function<void(const MemberProgress&)> progress_listener;
   Task ready;
   Function<void(Error)> removed;
 
@@ -104,6 +105,7 @@ struct Node::Core {
   void on_original(const env::Address& original);
   void on_successor(const founding::ServerReport& successor);
   void on_broken(const Error& error);
+  void on_progress(const MemberProgress& progress);
   void displace();
   void make_peers(Rng rng);
   void expect_replay(const AppliedState& applied, const raft::Initial& initial);
@@ -194,6 +196,20 @@ void Node::Core::on_broken(const Error& error) {
   identity.broken = error.message;
   if (const Result<> written = write_identity(environment.disk, options.data_dir, identity); !written)
     logger.error("the data directory cannot be marked, so do not start this member again: {}", written.error().message);
+}
+
+// The API loops get the news directly, because the state's loop may be stuck. They get it first, so that they know the
+// cause of the requests that the state then fails.
+void Node::Core::on_progress(const MemberProgress& progress) {
+  for (const ClientAddress& client : clients) {
+    client.loop->post([self = client.self, progress] {
+      std::vector<Delivery> news;
+      news.emplace_back(progress);
+      if (*self != nullptr) (*self)->receive(std::move(news));
+    });
+  }
+  environment.state_loop.post([this, progress] { state->set_progress(progress); });
+  if (progress_listener) progress_listener(progress);
 }
 
 void Node::Core::displace() {
@@ -289,6 +305,7 @@ ConsensusOptions Node::Core::consensus_options() {
                 .election = options.election};
   out.finder.own.lineage = complete_lineage(identity.lineage, !state->store().restore().skipped.spans.empty());
   out.on_successor = [this](const founding::ServerReport& successor) { on_successor(successor); };
+  out.on_progress = [this](const MemberProgress& progress) { on_progress(progress); };
   out.on_broken = [this](const Error& error) { on_broken(error); };
   if (!identity.initial_configuration.empty()) out.finder.own.founders = first_members_of(identity);
   out.on_configuration = [this](const raft::Configuration& configuration) {
@@ -385,9 +402,10 @@ Node::Node(std::unique_ptr<Core> core) : core_(std::move(core)) {}
 Node::~Node() = default;
 
 std::unique_ptr<Client> Node::make_client(env::Loop& loop) {
-  auto client = std::make_unique<LocalClient>(core_->clients++, loop, core_->environment.state_loop, *core_->state,
-                                              core_->identity.cluster_id, core_->identity.member,
-                                              core_->options.max_request_bytes);
+  auto client = std::make_unique<LocalClient>(static_cast<ClientId>(core_->clients.size()), loop,
+                                              core_->environment.state_loop, *core_->state, core_->identity.cluster_id,
+                                              core_->identity.member, core_->options.max_request_bytes);
+  core_->clients.push_back(client->address());
   core_->environment.state_loop.post(
       [state = core_->state.get(), address = client->address()]() mutable { state->add_client(std::move(address)); });
   return client;
@@ -449,6 +467,9 @@ Result<> Node::start() {
 }
 
 void Node::on_ready(Task ready) { core_->ready = std::move(ready); }
+void Node::on_progress(Function<void(const MemberProgress&)> listener) {
+  core_->progress_listener = std::move(listener);
+}
 void Node::on_fatal(Function<void(Error)> fatal) {
   core_->environment.state_loop.post(
       [state = core_->state.get(), fatal = on_loop(core_->environment.loop, std::move(fatal))]() mutable {

@@ -142,6 +142,8 @@ class Node {
   Result<> start();
   // Runs once, when this member can serve: a leader is known and this member has caught up with it.
   void on_ready(Task ready);
+  // Runs on the environment's `loop` after each change of the member's progress.
+  void on_progress(Function<void(const MemberProgress&)> listener);
   // Runs at most once, after an error that the member cannot survive. The process must end with this message.
   void on_fatal(Function<void(Error)> fatal);
   // Runs at most once, after the cluster has removed this member. The process should call stop() and end with this

@@ -11,6 +11,7 @@
 #include "core/node/caller.h"
 #include "core/node/change_listener.h"
 #include "core/node/member_change.h"
+#include "core/node/member_progress.h"
 #include "core/node/outcome.h"
 #include "core/store/command.h"
 #include "core/store/types.h"
@@ -53,6 +54,10 @@ class StateClient {
   virtual void wake_also_for(store::KeyRange /*range*/) {}
   // The newest view that was delivered to this loop.
   virtual View view() const = 0;
+  // The newest judgement of the member's progress that was delivered to this loop.
+  virtual MemberProgress progress() const { return {}; }
+  // False if sync() would probably wait in vain.
+  bool has_working_leader() const { return view().leader != kNoMember && progress().serves(); }
   // The newest users and rights that were delivered to this loop. Valid until the next delivery.
   virtual const auth::Judge& judge() const = 0;
   // Notes a finding of a trial for a request that the API judges itself. Has no effect outside a trial.

@@ -24,6 +24,7 @@ constexpr uint32_t kReplyPayload = 2;
 struct SenderFields {
   uint64_t clock_ms = 0;
   raft::Levels levels;
+  raft::Report report;
 };
 template <class M>
 struct Clocked {
@@ -46,6 +47,11 @@ struct OfferFields {
 struct PeerFormat : MessageFormat {
   template <class M>
   static void fields(auto& v, const Clocked<M>& m) {
+    v.field(8, m.sender.report.applied);
+    v.field(9, m.sender.report.has_slow_disk);
+    v.field(10, m.sender.report.needs_leader_for_quorum);
+    v.field(11, m.sender.report.complains);
+    v.field(12, m.sender.report.avoids_leading);
     v.field(13, m.sender.levels.limit);
     v.field(14, m.sender.levels.first);
     v.field(15, m.sender.clock_ms);
@@ -240,8 +246,9 @@ Chain with_payload(const Frame& frame, uint32_t field, const Blob& payload) {
 
 }  // namespace
 
-Chain encode(const raft::Message& message, WallTime clock, raft::Levels levels) {
-  SenderFields sender{.clock_ms = static_cast<uint64_t>(std::max<int64_t>(clock.ms, 0)), .levels = levels};
+Chain encode(const raft::Message& message, WallTime clock, raft::Levels levels, const raft::Report& report) {
+  SenderFields sender{
+      .clock_ms = static_cast<uint64_t>(std::max<int64_t>(clock.ms, 0)), .levels = levels, .report = report};
   Chain out;
   std::visit(
       [&]<class M>(const M& m) {
@@ -255,7 +262,8 @@ Chain encode(const raft::Message& message, WallTime clock, raft::Levels levels) 
   return out;
 }
 
-Result<raft::Message> decode_message(std::string_view bytes, WallTime* clock, raft::Levels* levels) {
+Result<raft::Message> decode_message(std::string_view bytes, WallTime* clock, raft::Levels* levels,
+                                     raft::Report* report) {
   constexpr size_t kKinds = std::variant_size_v<raft::Message>;
   const size_t kind = bytes.empty() ? 0 : static_cast<uint8_t>(bytes[0]);
   if (kind < 1 || kind > kKinds) return fail(Code::Corrupt, fmt::format("a raft message of unknown kind {}", kind));
@@ -264,6 +272,7 @@ Result<raft::Message> decode_message(std::string_view bytes, WallTime* clock, ra
   // Limits the value, so that calculations with it cannot overflow.
   if (clock != nullptr) clock->ms = static_cast<int64_t>(std::min(sender.clock_ms, kLatestClock));
   if (levels != nullptr) *levels = sender.levels;
+  if (report != nullptr) *report = sender.report;
   return message;
 }
 

@@ -24,9 +24,11 @@ std::string encode(const Greeting& greeting);
 Result<Greeting> decode_greeting(std::string_view bytes);
 
 // The data of entries is shared with the chain, not copied. `clock` is the sender's wall clock; 0: not sent.
-Chain encode(const raft::Message& message, WallTime clock = {}, raft::Levels levels = {});
-// The data of entries is copied once. `clock` and `levels`, if not null, get the values of the sender.
-Result<raft::Message> decode_message(std::string_view bytes, WallTime* clock = nullptr, raft::Levels* levels = nullptr);
+Chain encode(const raft::Message& message, WallTime clock = {}, raft::Levels levels = {},
+             const raft::Report& report = {});
+// The data of entries is copied once. `clock`, `levels` and `report`, if not null, get the values of the sender.
+Result<raft::Message> decode_message(std::string_view bytes, WallTime* clock = nullptr, raft::Levels* levels = nullptr,
+                                     raft::Report* report = nullptr);
 
 // True if the message is a reply, which may be sent on the connection of its request.
 bool is_reply(const raft::Message& message);

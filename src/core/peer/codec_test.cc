@@ -138,6 +138,15 @@ TEST(CodecTest, RaftMessagesHaveTheDocumentedFields) {
   EXPECT_EQ(clock.ms, 1000);
 }
 
+TEST(CodecTest, ReportOfTheSenderHasTheDocumentedFields) {
+  const raft::Report report{raft::Index(300), true, true, true, true};
+  const std::string bytes = encode(raft::Message(raft::TimeoutNow{}), {}, {}, report).flatten();
+  EXPECT_EQ(bytes, "\x08\x40\xac\x02\x48\x01\x50\x01\x58\x01\x60\x01");
+  raft::Report read;
+  ASSERT_TRUE(decode_message(bytes, nullptr, nullptr, &read).has_value());
+  EXPECT_EQ(read, report);
+}
+
 TEST(CodecTest, FramesHaveTheDocumentedFields) {
   const Greeting joiner{.purpose = Purpose::Join, .hello = {.reached_at = env::Address{.host = "h", .port = 1}}};
   EXPECT_EQ(encode(joiner), bytes_of([](FieldWriter& w) {

@@ -93,6 +93,7 @@ struct Context {
   Function<void(const env::Address&)> on_original = {};
   MoveCheck* moves = nullptr;          // set after construction, because it uses this object
   raft::Levels levels = {};            // of this member
+  raft::Report report = {};            // likewise
   LogThrottle tls_warnings = {};       // about callers that use TLS although this member does not
   LogThrottles refusal_warnings = {};  // about connections that this member refused
   LogThrottles closing_lines = {};     // about connections that have closed

@@ -181,13 +181,15 @@ void Inbound::on_frame(const Frame& frame) {
 void Inbound::on_message(std::string_view payload) {
   WallTime clock;
   raft::Levels levels;
-  Result<raft::Message> message = decode_message(payload, &clock, &levels);
+  raft::Report report;
+  Result<raft::Message> message = decode_message(payload, &clock, &levels, &report);
   if (!message) return close(message.error().message);
   context_.handler.on_message({.from = from(),
                                .to = context_.options.self.member,
                                .message = std::move(*message),
                                .clock = clock,
-                               .levels = levels});
+                               .levels = levels,
+                               .report = report});
 }
 
 void Inbound::on_call(std::string_view payload) {
@@ -213,7 +215,7 @@ void Inbound::refuse_call(uint64_t call, std::string why) {
 }
 
 void Inbound::send_reply(const raft::Message& message) {
-  Chain payload = encode(message, context_.loop.wall(), context_.levels);
+  Chain payload = encode(message, context_.loop.wall(), context_.levels, context_.report);
   // The message is dropped if the send queue is full, as on an outgoing connection. Raft tolerates lost messages.
   if (link_.unsent() + payload.size() > context_.options.max_queue_bytes) return;
   link_.send(make_frame(FrameType::Message, std::move(payload)));

@@ -165,7 +165,7 @@ bool Outbound::full(size_t more) const { return link_->unsent() + more > context
 
 void Outbound::send(const raft::Message& message) {
   if (link_ == nullptr) return count_dropped();
-  Chain payload = encode(message, context_.loop.wall(), context_.levels);
+  Chain payload = encode(message, context_.loop.wall(), context_.levels, context_.report);
   if (payload.size() > context_.options.max_frame_bytes) {
     return context_.log.error("dropped a raft message of {} bytes for {}: the limit is {}", payload.size(), name(),
                               context_.options.max_frame_bytes);
@@ -243,14 +243,16 @@ void Outbound::on_no_reply(std::string_view payload) {
 void Outbound::on_message(std::string_view payload) {
   WallTime clock;
   raft::Levels levels;
-  Result<raft::Message> message = decode_message(payload, &clock, &levels);
+  raft::Report report;
+  Result<raft::Message> message = decode_message(payload, &clock, &levels, &report);
   if (!message) return on_lost(message.error().message);
   if (!is_reply(*message)) return on_lost("unexpected raft message that is not a reply");
   context_.handler.on_message({.from = to_,
                                .to = context_.options.self.member,
                                .message = std::move(*message),
                                .clock = clock,
-                               .levels = levels});
+                               .levels = levels,
+                               .report = report});
 }
 
 void Outbound::on_frame(const Frame& frame) {

@@ -149,6 +149,8 @@ class Peers {
   void send(raft::Envelope envelope);
   // Sets the feature levels that all further raft messages report.
   void set_levels(raft::Levels levels);
+  // The same for the progress of this member.
+  void set_report(const raft::Report& report);
 
   // Sends a call. `done` runs exactly once, with the answer or an error. Calls are never retried here. Calls of one
   // priority arrive in order or not at all, even if the connection broke between them.

@@ -274,6 +274,7 @@ void Peers::send(raft::Envelope envelope) {
 }
 
 void Peers::set_levels(raft::Levels levels) { core_->context.levels = levels; }
+void Peers::set_report(const raft::Report& report) { core_->context.report = report; }
 
 void Peers::call(MemberId to, Call call, Duration timeout, Function<void(CallResult)> done) {
   if (Outbound* outbound = core_->find(to, call.priority)) {

@@ -127,7 +127,7 @@ void Raft::Core::on(const Wake&) {
   if (leader() == nullptr) {
     if (now_ < next_deadline()) return;
     // A learner forgets a silent leader, so that its clients and probes notice the outage as those of a voter do.
-    return can_campaign() ? start_pre_vote() : become_follower(term_, kNoMember);
+    return can_campaign() ? campaign_or_delay() : become_follower(term_, kNoMember);
   }
   check_quorum();
   if (leader() == nullptr) return;

@@ -79,6 +79,8 @@ struct Raft::Core {
   Duration turn_after(MemberId leader) const;
   Instant deadline_within(Duration span);
   bool can_campaign() const;
+  void campaign_or_delay();
+  void on(const DelayCampaigns& event);
   void start_pre_vote();
   void start_election(bool transfer);
   void request_votes(const VoteRequest& request);
@@ -191,6 +193,7 @@ struct Raft::Core {
   std::optional<DownLeader> down_leader_;  // see PeerDown
   std::optional<Instant> term_jumped_at_;  // when the term last grew by more than ordinary elections explain
   std::optional<Instant> warned_at_;       // when an implausible term was last logged
+  Duration campaign_delay_{};              // see DelayCampaigns
   bool broken_ = false;                    // see Output::broken
 
   // The output of the present step.

@@ -68,6 +68,21 @@ void Raft::Core::become_leader() {
   append_own(EntryKind::Empty, Blob());
 }
 
+void Raft::Core::campaign_or_delay() {
+  const bool has_waited = follower() != nullptr && follower()->is_delayed;
+  if (has_waited || campaign_delay_ == Duration::zero()) return start_pre_vote();
+  role_ =
+      FollowerRole{.leader = kNoMember, .last_contact = now_, .deadline = now_ + campaign_delay_, .is_delayed = true};
+}
+
+void Raft::Core::on(const DelayCampaigns& event) {
+  campaign_delay_ = event.delay;
+  FollowerRole* role = follower();
+  if (role == nullptr || !role->is_delayed || event.delay > Duration::zero()) return;
+  // The time is random, because the delays of several voters may end together.
+  role->deadline = std::min(role->deadline, deadline_within(options_.election));
+}
+
 // Thesis 9.6: a pre-vote finds out whether this member can win an election, before a new term disturbs the others.
 void Raft::Core::start_pre_vote() {
   if (quorum_.is_only(options_.id)) return start_election(false);
@@ -241,7 +256,8 @@ void Raft::Core::on(const StepDown& event) {
     return;
   }
   logger_.warn("stepping down as leader in term {}: {}", term_, event.reason);
-  if (const Peer* successor = best_successor()) send(successor->id, TimeoutNow{.term = term_});
+  const Peer* successor = event.names_successor ? best_successor() : nullptr;
+  if (successor != nullptr) send(successor->id, TimeoutNow{.term = term_});
   become_follower(term_, kNoMember);
 }
 

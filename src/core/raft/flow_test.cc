@@ -376,6 +376,36 @@ TEST(StepDown, PostponesACampaign) {
   EXPECT_GE(one.raft.next_deadline() - one.now, milliseconds(1000));
 }
 
+TEST(StepDown, MayLeaveTheChoiceToTheFollowers) {
+  SingleNode one;
+  one.lead_with(3);
+  one.step(StepDown{.reason = "no commit", .names_successor = false});
+  EXPECT_EQ(one.raft.status().role, Role::Follower);
+  EXPECT_TRUE(one.take_sent<TimeoutNow>(3).empty());
+}
+
+TEST(DelayCampaigns, MemberForgetsItsLeaderOnTimeAndCampaignsAfterTheDelay) {
+  SingleNode one;
+  one.receive(2, Heartbeat{.term = Term(1), .commit = Index(0), .round = 1});
+  one.step(DelayCampaigns{seconds(3)});
+  one.wake();
+  EXPECT_EQ(one.raft.status().leader, kNoMember);
+  EXPECT_EQ(one.raft.status().role, Role::Follower);
+  EXPECT_EQ(one.raft.next_deadline() - one.now, seconds(3));
+  one.wake();
+  EXPECT_EQ(one.raft.status().role, Role::PreCandidate);
+}
+
+TEST(DelayCampaigns, DelayedMemberVotesAndZeroEndsTheDelay) {
+  SingleNode one;
+  one.step(DelayCampaigns{seconds(3)});
+  one.wake();
+  one.receive(3, VoteRequest{.term = Term(1), .pre = true, .last_index = Index(0), .last_term = Term(0)});
+  EXPECT_TRUE(one.take_sent<VoteReply>(3).front().granted);
+  one.step(DelayCampaigns{});
+  EXPECT_LT(one.raft.next_deadline() - one.now, seconds(1));
+}
+
 // ---- Invalid messages ---------------------------------------------------------------------------
 
 TEST(HostilePeers, MalformedAppendsAreDropped) {

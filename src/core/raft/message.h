@@ -77,6 +77,16 @@ struct Levels {
   uint32_t first = 0;  // the level at which the member applies the entries before the first mark
 };
 
+// The sender's judgement of its own progress (core G2). A program that reports nothing gives the default values.
+struct Report {
+  Index applied;
+  bool has_slow_disk = false;
+  bool needs_leader_for_quorum = false;  // the voters that the sender reaches are no quorum without its leader
+  bool complains = false;                // lately, the sender could not exchange entries with its leader
+  bool avoids_leading = false;
+  friend bool operator==(const Report&, const Report&) = default;
+};
+
 struct Envelope {
   MemberId from;
   MemberId to;
@@ -84,6 +94,7 @@ struct Envelope {
   // The sender's wall clock, for the driver; raft does not use it. 0: unknown.
   WallTime clock = {};
   Levels levels = {};  // of the sender; also for the driver
+  Report report = {};  // likewise
 };
 
 // Returns one line for logs and golden files: "append term=3 after=2/4 commit=4 [3/5]".

@@ -106,6 +106,12 @@ struct TransferLeadership {
 // timeout.
 struct StepDown {
   std::string reason;
+  bool names_successor = true;  // the most advanced voter is asked to campaign at once
+};
+// From now on, each campaign begins so much later than it is due, so that other voters come first (core G3). The member
+// still votes, and forgets a silent leader at the usual time. Zero ends the delay.
+struct DelayCampaigns {
+  Duration delay{};
 };
 // The state up to `index` is durable in a snapshot. Older entries are dropped, as far as they are applied and on this
 // disk.
@@ -140,8 +146,9 @@ struct PeerDown {
   MemberId peer;
 };
 
-using Event = std::variant<Wake, Receive, Persisted, Applied, Propose, ProposeMembership, ReadIndex, TransferLeadership,
-                           StepDown, Compact, Fetched, SnapshotSent, SnapshotReceived, Unreachable, PeerDown>;
+using Event =
+    std::variant<Wake, Receive, Persisted, Applied, Propose, ProposeMembership, ReadIndex, TransferLeadership, StepDown,
+                 DelayCampaigns, Compact, Fetched, SnapshotSent, SnapshotReceived, Unreachable, PeerDown>;
 
 // ---- Output -------------------------------------------------------------------------------------
 

@@ -16,9 +16,10 @@
 namespace witan::raft {
 
 struct FollowerRole {
-  MemberId leader;       // kNoMember: unknown
-  Instant last_contact;  // when the leader's last message arrived; without meaning if there is no leader
-  Instant deadline;      // when to campaign
+  MemberId leader;          // kNoMember: unknown
+  Instant last_contact;     // when the leader's last message arrived; without meaning if there is no leader
+  Instant deadline;         // when to campaign
+  bool is_delayed = false;  // `deadline` includes the delay of DelayCampaigns
 };
 
 struct Votes {

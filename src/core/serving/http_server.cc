@@ -48,6 +48,7 @@ class HttpServer::Connection final : private env::ConnectionHandler, private Mem
     awaited_ = 0;
     source_.reset();
     if (times_ != nullptr) std::exchange(times_, nullptr)->add(server_.loop_.now() - timed_since_);
+    if (response.status >= 500 && server_.handler_.sends_away(peer(), accepted_)) keep_alive_ = false;
     if (!closing_) write(response);
   }
 
@@ -62,6 +63,10 @@ class HttpServer::Connection final : private env::ConnectionHandler, private Mem
     if (closing_ || !busy_ || awaited_ != 0 || socket_->unsent() > kMaxUnsent) return;
     busy_ = false;
     next_request();
+  }
+
+  void drop_request_before(Instant instant) {
+    if (awaited_ != 0 && !closing_ && begun_ < instant && server_.handler_.sends_away(peer(), accepted_)) leave();
   }
 
   void stop() {
@@ -213,6 +218,7 @@ class HttpServer::Connection final : private env::ConnectionHandler, private Mem
 
   HttpServer& server_;
   const uint32_t id_;
+  const Instant accepted_ = server_.loop_.now();
   std::unique_ptr<env::Connection> socket_;
   wire::Http1Decoder decoder_;
   MemoryAccount account_{server_.accounts_, *this, *socket_};
@@ -254,6 +260,10 @@ void HttpServer::time(HttpKey key, env::DurationHistogram& times) { connections_
 const env::PeerInfo& HttpServer::peer(HttpKey key) const { return connections_.find(key.connection)->peer(); }
 
 node::Requester HttpServer::requester(HttpKey key) { return connections_.find(key.connection)->requester(); }
+
+void HttpServer::drop_requests_before(Instant instant) {
+  connections_.for_each([instant](Connection& connection) { connection.drop_request_before(instant); });
+}
 
 void HttpServer::stop(Task done) {
   connections_.stop(options_.stop_grace, [](Connection& connection) { connection.stop(); }, std::move(done));

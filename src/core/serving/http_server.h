@@ -56,6 +56,8 @@ class HttpHandler {
   virtual void on_input_ended(HttpKey /*key*/) {}
   // The connection ended before the answer. Also called by ~HttpServer() and close_all().
   virtual void on_cancel(HttpKey /*key*/) {}
+  // A request has failed with a status of 500 or more. If the result is true, the connection ends after the answer.
+  virtual bool sends_away(const env::PeerInfo& /*peer*/, Instant /*accepted*/) { return false; }
   // The response to bytes that are no request, before the connection is closed. `status` is 400, 413, 431 or 501;
   // or 503 if HttpOptions::max_input is reached.
   virtual HttpResponse on_malformed(unsigned status) {
@@ -95,6 +97,10 @@ class HttpServer {
   const env::PeerInfo& peer(HttpKey key) const;
   // For the writes of an unanswered request. The requester leaves at the latest with the answer.
   node::Requester requester(HttpKey key);
+
+  // Closes the connections whose request has arrived before `instant` and has no answer, as far as
+  // HttpHandler::sends_away() agrees.
+  void drop_requests_before(Instant instant);
 
   // Refuses new connections and requests, and closes each connection after its request in progress was answered.
   // `done` runs on the loop when no connection is left, at the latest after HttpOptions::stop_grace.

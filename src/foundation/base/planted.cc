@@ -144,6 +144,12 @@ constexpr std::array kBugs = {
     BugInfo{Bug::PredecessorServes, "predecessor-serves",
             "A member that has started without a network votes before it has asked its seeds for a successor."},
     BugInfo{Bug::DrillJoins, "drill-joins", "A server that rehearses a restore joins the running cluster."},
+    BugInfo{Bug::LeaderJudgedByHeartbeats, "leader-judged-by-heartbeats",
+            "A leader stays as long as a quorum answers its heartbeats, although its entries do not arrive."},
+    BugInfo{Bug::CutOffMemberKeepsClients, "cut-off-member-keeps-clients",
+            "A member without a leader keeps the connections of its clients."},
+    BugInfo{Bug::HangingDiskKeepsClients, "hanging-disk-keeps-clients",
+            "A member that falls behind because its disk hangs keeps the connections of its clients."},
 };
 
 }  // namespace

@@ -83,6 +83,9 @@ enum class Bug : uint8_t {
   CopyTakenForMove,
   PredecessorServes,
   DrillJoins,
+  LeaderJudgedByHeartbeats,
+  CutOffMemberKeepsClients,
+  HangingDiskKeepsClients,
 };
 
 struct BugInfo {

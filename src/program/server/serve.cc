@@ -21,6 +21,7 @@
 #include "api/zookeeper/front_end.h"
 #include "core/node/founding/origin.h"
 #include "core/node/node.h"
+#include "core/serving/refusing_port.h"
 #include "foundation/base/rng.h"
 #include "foundation/env/metrics.h"
 #include "foundation/env/timer.h"
@@ -147,12 +148,14 @@ class MemberProcess {
   Result<> serve_udp();
   void notify(std::string_view state) { supervisor_.notify(state); }
   void on_ready();
+  void on_progress(const node::MemberProgress& progress);
   Result<> add_access_setup();
   void on_secured();
   // Passes waiting and later connections to the APIs, unless access control must be switched on first.
   void open_gates();
   void on_signal(int number);
   void on_removed(const Error& error);
+  void close_ports();
   void begin_to_stop();
   void on_api_stopped();
   void end(int exit_code);
@@ -194,7 +197,9 @@ class MemberProcess {
   std::optional<Reloader> reloader_;         // likewise
   os::Machine machine_;                      // after api_loops_, because its answers are posted to them
   env::Metrics metrics_;
-  std::vector<std::unique_ptr<env::Listener>> listeners_;
+  std::vector<std::unique_ptr<env::Listener>> listeners_;  // the ports that never refuse
+  api::RefusingPort etcd_port_{loop_, log_};
+  api::RefusingPort consul_port_{loop_, log_};
   env::AcceptTarget registry_gate_;  // without a loop until the registry is added
   std::vector<std::string> served_;  // "etcd on 127.0.0.1:2379", for the log
   std::optional<os::Signals> signals_;
@@ -268,7 +273,7 @@ int MemberProcess::run(const BackupReader& read_backup) {
   signals_.reset();
   token_exchange_.reset();
   members_file_.reset();
-  listeners_.clear();
+  close_ports();
   access_.stop();
   for (const auto& api : api_loops_) api->stop_thread();
   pooled_state_.stop();
@@ -373,11 +378,11 @@ Result<> MemberProcess::serve_etcd() {
   if (!config_.etcd_listen) return serve_api("etcd", ClientPort::Etcd, std::nullopt, nullptr);
   std::vector<env::Address> addresses = config_.etcd.more_listen;
   addresses.insert(addresses.begin(), *config_.etcd_listen);
-  Targets targets = add_etcd();
+  const api::SharedTargets targets(add_etcd());
   for (const env::Address& address : addresses) {
-    const std::string where = TRY(listen(ClientPort::Etcd, address, share_targets(targets)));
-    console_.offer_address(ClientPort::Etcd, address, listeners_.back()->local());
-    served_.push_back(fmt::format("etcd on {}", where));
+    const env::Address local = TRY(etcd_port_.listen(networks_.clients(ClientPort::Etcd), address, targets));
+    console_.offer_address(ClientPort::Etcd, address, local);
+    served_.push_back(fmt::format("etcd on {}", local.text()));
   }
   return {};
 }
@@ -411,6 +416,7 @@ MemberProcess::Targets MemberProcess::add_etcd() {
   options.max_connections = connections_per_loop(options.max_connections);
   options.metrics = &metrics_;
   options.pages = console_.pages();
+  options.port = &etcd_port_;
   options.access = access_.options();
   options.memory = options_.client_memory;
   Targets targets;
@@ -477,6 +483,7 @@ void MemberProcess::add_registry() {
     parts.dialer = system_dialer(loop);
     parts.access = access_.options();
     parts.pages = console_.pages();
+    parts.port = &consul_port_;
     parts.process.leave = [this, &loop](auto done) {
       loop.post([done = std::move(done)]() mutable { done(Result<>()); });
       supervisor_.restart().forbid();
@@ -516,11 +523,18 @@ MemberProcess::Targets MemberProcess::add_consul() {
 }
 
 Result<> MemberProcess::serve_consul() {
-  TRY(serve_api("Consul", ClientPort::Consul, config_.consul.listen, &MemberProcess::add_consul));
-  if (config_.consul.listen)
-    console_.offer_address(ClientPort::Consul, *config_.consul.listen, listeners_.back()->local());
-  for (const env::Address& more : config_.consul.more_listen)
-    TRY(serve_api("Consul", ClientPort::Consul, more, &MemberProcess::add_consul));
+  const auto serve_at = [this](const env::Address& address) -> Result<env::Address> {
+    const api::SharedTargets targets(add_consul());
+    env::Address local = TRY(consul_port_.listen(networks_.clients(ClientPort::Consul), address, targets));
+    served_.push_back(fmt::format("Consul on {}", local.text()));
+    return local;
+  };
+  if (const std::optional<env::Address>& address = config_.consul.listen) {
+    console_.offer_address(ClientPort::Consul, *address, TRY(serve_at(*address)));
+  } else {
+    served_.emplace_back("Consul on no port");
+  }
+  for (const env::Address& more : config_.consul.more_listen) TRY(serve_at(more));
   return {};
 }
 
@@ -565,6 +579,7 @@ Result<> MemberProcess::start() {
     fatal_ = std::move(error);
     end(1);
   });
+  node_->on_progress([this](const node::MemberProgress& progress) { on_progress(progress); });
   node_->on_removed([this](const Error& error) { on_removed(error); });
   node_->on_displaced([this] {
     if (stopping_) return;
@@ -637,6 +652,14 @@ void MemberProcess::on_ready() {
   notify(fmt::format("READY=1\nSTATUS={}", fmt::join(served_, ", ")));
 }
 
+// systemd cannot take back READY, so only the text of `systemctl status` follows the progress.
+void MemberProcess::on_progress(const node::MemberProgress& progress) {
+  if (!ready_ || stopping_) return;
+  const bool is_stalled = progress.stall != node::Stall::None;
+  notify(is_stalled ? fmt::format("STATUS=no progress: {}", node::text_of(progress.stall).reason)
+                    : fmt::format("STATUS={}", fmt::join(served_, ", ")));
+}
+
 void MemberProcess::on_signal(int number) {
   if (number == SIGHUP) {
     networks_.certificates().reload();
@@ -665,6 +688,12 @@ void MemberProcess::on_removed(const Error& error) {
   if (!stopping_) begin_to_stop();
 }
 
+void MemberProcess::close_ports() {
+  listeners_.clear();
+  etcd_port_.close();
+  consul_port_.close();
+}
+
 // Stops the clients' connections first, while the node can still answer their requests, and then the node, which
 // transfers its leadership.
 void MemberProcess::begin_to_stop() {
@@ -673,7 +702,7 @@ void MemberProcess::begin_to_stop() {
   // systemd kills a service that has reported STOPPING and keeps running.
   if (!supervisor_.restart().is_due())
     notify(waits_for_readmission_ ? "STATUS=removed" : "STOPPING=1\nSTATUS=stopping");
-  listeners_.clear();
+  close_ports();
   loop_.call_at(loop_.now() + kLongestStop, [this] {
     log_.warn("stopping takes too long; the remaining connections are closed");
     end(1);

@@ -1,5 +1,7 @@
 #include "program/server/several_addresses.h"
 
+#include "core/serving/shared_targets.h"
+
 namespace witan::server {
 namespace {
 
@@ -11,23 +13,12 @@ struct ListenerGroup final : env::Listener {
 
 }  // namespace
 
-std::vector<env::AcceptTarget> share_targets(std::vector<env::AcceptTarget>& targets) {
-  std::vector<env::AcceptTarget> more;
-  more.reserve(targets.size());
-  for (env::AcceptTarget& target : targets) {
-    const auto accept = [shared = std::make_shared<decltype(target.on_accept)>(std::move(target.on_accept))](
-                            std::unique_ptr<env::Connection> connection) { (*shared)(std::move(connection)); };
-    target.on_accept = accept;
-    more.push_back({target.loop, accept});
-  }
-  return more;
-}
-
 Result<std::unique_ptr<env::Listener>> SeveralAddresses::listen(const env::Address& address,
                                                                 std::vector<env::AcceptTarget> targets) {
   auto group = std::make_unique<ListenerGroup>();
-  for (const env::Address& more : more_) group->listeners.push_back(TRY(network_.listen(more, share_targets(targets))));
-  group->listeners.push_back(TRY(network_.listen(address, std::move(targets))));
+  const api::SharedTargets shared(std::move(targets));
+  for (const env::Address& more : more_) group->listeners.push_back(TRY(network_.listen(more, shared.share())));
+  group->listeners.push_back(TRY(network_.listen(address, shared.share())));
   return group;
 }
 

@@ -9,9 +9,6 @@
 
 namespace witan::server {
 
-// Returns further targets that lead to the same receivers as `targets`.
-std::vector<env::AcceptTarget> share_targets(std::vector<env::AcceptTarget>& targets);
-
 // A network whose listeners also accept connections on further addresses.
 class SeveralAddresses final : public env::Network {
  public:

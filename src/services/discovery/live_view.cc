@@ -208,6 +208,18 @@ void LiveView::on_view(const node::View& view) {
   read_members();
 }
 
+void LiveView::on_progress() {
+  for (ViewObserver* observer : observers_) observer->on_progress();
+}
+
+// An episode begins after work has waited for its patience.
+Duration LiveView::leaderless() const {
+  const node::MemberProgress progress = client_.progress();
+  const Duration stalled =
+      progress.serves() ? Duration::zero() : loop_.now() - progress.episode_began + progress.patience;
+  return std::max(stalled, leader_lost_ ? loop_.now() - *leader_lost_ : Duration::zero());
+}
+
 void LiveView::read_members() {
   if (stopped_) return;
   client_.settled_members(guard_.wrap([this](node::Answer<std::vector<node::MemberInfo>> infos) {

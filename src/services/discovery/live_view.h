@@ -31,6 +31,8 @@ class ViewObserver {
   virtual void on_replaced() {}
   // The members or the leader may have changed.
   virtual void on_membership() {}
+  // StateClient::progress() has changed.
+  virtual void on_progress() {}
   // Tokens or rights may have changed.
   virtual void on_access() {}
 };
@@ -49,8 +51,8 @@ class LiveView final : private node::ChangeListener {
   // True if a restore has taken back the state of this revision (core B5).
   bool was_skipped(store::Revision revision) const { return client_.view().skipped.contains(revision); }
   bool is_leader() const { return client_.view().is_leader; }
-  // The time for which this member has known no leader; zero if it knows one.
-  Duration leaderless() const { return leader_lost_ ? loop_.now() - *leader_lost_ : Duration::zero(); }
+  // The time for which this member has known no leader, or has made no progress under its leader; otherwise zero.
+  Duration leaderless() const;
 
   // Calls `done` when the view contains every write that was acknowledged before this call. The calls of one turn share
   // one request to the leader. Errors: there is no leader, or the view is not rebuilt within kRequestTimeout.
@@ -74,6 +76,7 @@ class LiveView final : private node::ChangeListener {
   void on_gap(store::Revision from, store::Revision to) override;
   void on_view(const node::View& view) override;
   void on_access() override;
+  void on_progress() override;
   void on_stop() override { stopped_ = true; }
 
   void load(registry::Settings settings);

@@ -13,6 +13,7 @@
 #include "foundation/wire/json_object.h"
 #include "services/status/links.h"
 #include "services/status/setting_warnings.h"
+#include "services/status/stall_errors.h"
 #include "services/status/trust_warnings.h"
 
 namespace witan::health {
@@ -30,6 +31,8 @@ constexpr int64_t kFullPrefixPercent = 90;
 std::string hex(uint64_t id) { return fmt::format("{:x}", id); }
 
 bool disk_hangs(const MemberStatus& member) { return std::ranges::count(member.errors, kDiskHangs) > 0; }
+
+bool is_stall(std::string_view error) { return error.starts_with(kThisMember) && error.contains(kNoProgress); }
 
 // The voters that answer and store their entries.
 MemberGroup storing_voters(const ClusterStatus& cluster) {
@@ -121,8 +124,11 @@ void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>&
       continue;
     }
     // Reports only the first symptom that applies. It is no fault that a learner rejects a linearizable read.
+    const auto stall = std::ranges::find_if(member.errors, is_stall);
     if (disk_hangs(member)) {
       out.push_back(fmt::format("the disk of {} hangs, so the member does not count towards the quorum", name));
+    } else if (stall != member.errors.end()) {
+      out.push_back(name + stall->substr(kThisMember.size()));
     } else if (cluster.is_stalled(member) && member.leader != kNoMember) {
       out.push_back(fmt::format("{} stores none of the writes that wait for it: check its disk and network", name));
     } else if (member.leader == kNoMember) {
@@ -137,8 +143,9 @@ void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>&
     if (member.certificate_left_s.value_or(0) < 0) out.push_back(fmt::format("a certificate of {} has expired", name));
     if (member.authority_left_s.value_or(0) < 0) out.push_back(fmt::format("the CA of {} has expired", name));
     for (const std::string& error : member.errors) {
-      // These two errors have their own sentences above.
-      if (error != "etcdserver: no leader" && error != kDiskHangs) errors.insert(error_text(cluster, error));
+      // These errors have their own sentences above.
+      if (error != "etcdserver: no leader" && error != kDiskHangs && !is_stall(error))
+        errors.insert(error_text(cluster, error));
     }
   }
   out.insert(out.end(), errors.begin(), errors.end());

@@ -89,9 +89,10 @@ void ConsulClient::disconnect() {
   if (busy()) finish({});
 }
 
-void ConsulClient::request(const std::string& token, std::string_view line, std::string_view body, Task ended) {
+void ConsulClient::request(const std::string& token, std::string_view line, std::string_view body, Task ended,
+                           Duration wait) {
   token_ = token;
-  send(line, body, std::move(ended));
+  send(line, body, std::move(ended), wait);
 }
 
 void ConsulClient::send(std::string_view line, std::string_view body, Task record, Duration wait) {

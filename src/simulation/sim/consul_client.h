@@ -43,7 +43,8 @@ class ConsulClient final : private env::ConnectionHandler {
   const ConsulAnswer& answer() const { return answer_; }
 
   // Sends any request with a token, and records nothing. `line`: method and target. `ended` runs before `done`.
-  void request(const std::string& token, std::string_view line, std::string_view body, Task ended);
+  // The client gives up three seconds after `wait`.
+  void request(const std::string& token, std::string_view line, std::string_view body, Task ended, Duration wait = {});
 
   void read(const ConsulRead& wanted);
   // Writes a unique value. Acquire and Release require has_session().

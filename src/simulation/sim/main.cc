@@ -14,6 +14,7 @@
 #include "foundation/base/json.h"
 #include "foundation/base/planted.h"
 #include "simulation/sim/datacenters/world.h"
+#include "simulation/sim/lasting/world.h"
 #include "simulation/sim/machines/world.h"
 #include "simulation/sim/restores/world.h"
 #include "simulation/sim/world.h"
@@ -40,6 +41,7 @@ constexpr const char* kUsage =
     "  --datacenters  runs worlds with two linked datacenters, agents and proxies, whose rights change\n"
     "  --restores  runs worlds whose cluster is restored or recovered while its clients keep running\n"
     "  --machines  runs worlds whose machines found and repair their cluster from a cluster file\n"
+    "  --lasting  runs worlds whose faults last, while a sound majority must serve all clients\n"
     "  --twice N  runs every Nth world twice and compares the events of both runs\n"
     "  --trace    prints the log lines of all members\n"
     "  --json     prints one line of JSON per world\n"
@@ -67,6 +69,7 @@ constexpr Kind kKinds[] = {
     {" --datacenters", datacenters::draw_plan},
     {" --restores", restores::draw_plan},
     {" --machines", machines::draw_plan},
+    {" --lasting", lasting::draw_plan},
 };
 
 struct Options {
@@ -189,6 +192,7 @@ int run(int argc, char** argv) {
   if (options->draw == datacenters::draw_plan) run_world = run_seed<datacenters::World>;
   if (options->draw == restores::draw_plan) run_world = run_seed<restores::World>;
   if (options->draw == machines::draw_plan) run_world = run_seed<machines::World>;
+  if (options->draw == lasting::draw_plan) run_world = run_seed<lasting::World>;
   bool good = true;
   for (uint64_t i = 0; i < options->count; ++i) {
     good = run_world(options->first + i, *options) && good;

@@ -9,6 +9,7 @@
 #include "api/consul/server.h"
 #include "core/node/data_directory.h"
 #include "core/serving/access/setup.h"
+#include "core/serving/refusing_port.h"
 #include "core/store/snapshot.h"
 #include "foundation/base/check.h"
 #include "foundation/base/digest.h"
@@ -50,7 +51,9 @@ struct Member::Process {
         state_loop(member.context_.plan.machines.one_loop ? node_loop : own_state_loop),
         log_worker(member.context_.scheduler, node_loop, pause, member.pace_),
         file_worker(member.context_.scheduler, node_loop, pause, member.pace_),
-        network(member.context_.network.at(member.machine_)), seed(rng.next()) {
+        network(member.context_.network.at(member.machine_)), seed(rng.next()),
+        etcd_port(node_loop, Logger(member.context_.log, "server")),
+        consul_port(node_loop, Logger(member.context_.log, "server")) {
     if (member.context_.plan.cluster_key) {
       peer_network = with_cluster_key(*network, KeyHolder::Members, member.context_.log);
     }
@@ -93,12 +96,12 @@ struct Member::Process {
   std::unique_ptr<node::Preparation> preparation;
   std::unique_ptr<node::Node> node;
   std::vector<std::unique_ptr<Api>> apis;
-  std::unique_ptr<env::Listener> listener;
+  api::RefusingPort etcd_port;
+  api::RefusingPort consul_port;
   std::unique_ptr<env::Listener> zookeeper_listener;
   std::unique_ptr<node::Client> consul_client;  // null unless the plan has Consul's API
   std::unique_ptr<api::consul::Server> consul;  // on the last API loop
-  std::unique_ptr<env::Listener> consul_listener;
-  std::unique_ptr<node::Client> setup_client;  // null unless the member is linked
+  std::unique_ptr<node::Client> setup_client;   // null unless the member is linked
   std::unique_ptr<api::AccessSetup> access_setup;
   size_t servers_left = 0;
   bool stopping = false;
@@ -185,6 +188,7 @@ void Member::install(Process& process) {
     options.election_timeout = options_.election;
     options.watch_buffer_bytes = context_.plan.settings.watch_buffer_bytes;
     options.progress_interval = seconds(2);
+    options.port = &process.etcd_port;
     options.seed = rng.next();
     options.access = access_options(context_.plan);
     options.access.seed = Rng(options.seed).fork("access").next();
@@ -212,7 +216,7 @@ void Member::install_consul(Process& process) {
                               .max_topics = context_.plan.settings.consul_topics,
                               .seed = Rng(process.seed).fork("consul").next()};
     consul.memory = options_.client_memory;
-    api::consul::Server::Parts parts{.log = Logger(context_.log, "consul")};
+    api::consul::Server::Parts parts{.log = Logger(context_.log, "consul"), .port = &process.consul_port};
     if (linked_) {
       consul.datacenter = linked_->registry.datacenter;
       consul.primary_datacenter = linked_->registry.primary_datacenter;
@@ -242,7 +246,7 @@ void Member::install_access_setup(Process& process) {
 
 void Member::serve() {
   Process& process = *process_;
-  if (process.listener || process.stopping) return;
+  if (process.zookeeper_listener || process.stopping) return;
   std::vector<env::AcceptTarget> etcd;
   std::vector<env::AcceptTarget> zookeeper;
   for (const auto& api : process.apis) {
@@ -253,20 +257,19 @@ void Member::serve() {
                            if (api.zookeeper) api.zookeeper->accept(std::move(connection));
                          }});
   }
-  const auto listen = [&process](const env::Address& address, std::vector<env::AcceptTarget> targets) {
-    auto listener = process.network->listen(address, std::move(targets));
-    CHECK(listener.has_value(), "{}", listener.error().message);
-    return std::move(*listener);
+  const auto checked = [](auto listening) {
+    CHECK(listening.has_value(), "{}", listening.error().message);
+    return std::move(*listening);
   };
   if (linked_) etcd = process.internal_port.in_front_of(std::move(etcd));
-  process.listener = listen(client_address(), std::move(etcd));
-  process.zookeeper_listener = listen(zookeeper_address(), std::move(zookeeper));
+  checked(process.etcd_port.listen(*process.network, client_address(), api::SharedTargets(std::move(etcd))));
+  process.zookeeper_listener = checked(process.network->listen(zookeeper_address(), std::move(zookeeper)));
   if (!process.consul_client) return;
   std::vector<env::AcceptTarget> consul;
   consul.push_back({process.apis.back()->loop, [&process](std::unique_ptr<env::Connection> connection) {
                       if (process.consul) process.consul->accept(std::move(connection));
                     }});
-  process.consul_listener = listen(consul_address(), std::move(consul));
+  checked(process.consul_port.listen(*process.network, consul_address(), api::SharedTargets(std::move(consul))));
 }
 
 void Member::replace(std::vector<node::Options::Initial> cluster) {
@@ -314,9 +317,9 @@ void Member::end_process(bool power_lost) {
   process.each_loop([](Loop& loop) { loop.close(); });
   process.log_worker.close();
   process.file_worker.close();
-  process.listener.reset();
+  process.etcd_port.close();
   process.zookeeper_listener.reset();
-  process.consul_listener.reset();
+  process.consul_port.close();
   process.consul.reset();
   process.consul_client.reset();
   process.access_setup.reset();
@@ -355,9 +358,9 @@ void Member::stop() {
   if (!running() || !process_->node || process_->stopping) return kill();
   Process& process = *process_;
   process.stopping = true;
-  process.listener.reset();
+  process.etcd_port.close();
   process.zookeeper_listener.reset();
-  process.consul_listener.reset();
+  process.consul_port.close();
   process.servers_left = 2 * process.apis.size() + (process.consul_client ? 1 : 0);
   const auto leave = [this, number = process.number] {
     process_->node->stop([this, number] { end_soon(number, std::nullopt); });
@@ -407,7 +410,7 @@ void Member::clocks_changed() {
   if (running()) process_->each_loop([](Loop& loop) { loop.rearm(); });
 }
 
-bool Member::serving() const { return running() && process_->listener != nullptr; }
+bool Member::serving() const { return running() && process_->zookeeper_listener != nullptr; }
 
 size_t Member::pending() const { return running() && process_->node ? process_->node->pending() : 0; }
 

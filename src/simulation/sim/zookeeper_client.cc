@@ -78,10 +78,11 @@ Instant ZookeeperClient::surely_until() const {
 
 void ZookeeperClient::connect() {
   CHECK(!endpoints_.empty(), "the client has no endpoints");
-  const env::Address& address = endpoints_[rng_.below(endpoints_.size())];
+  const env::Address& address = endpoints_[turns_ ? *turns_ % endpoints_.size() : rng_.below(endpoints_.size())];
+  if (turns_) ++*turns_;
   server_ = static_cast<MachineId>(std::stoul(address.host.substr(address.host.rfind('.') + 1)));
   stage_ = Stage::Connecting;
-  network_->connect(loop_, address, session_->timeout / 3,
+  network_->connect(loop_, address, turns_ ? patience() : session_->timeout / 3,
                     guard_.wrap([this, attempt = ++attempt_](Result<std::unique_ptr<env::Connection>> connection) {
                       if (attempt == attempt_) connected(std::move(connection));
                     }));
@@ -128,15 +129,20 @@ void ZookeeperClient::greeted(std::string_view packet) {
   if (opened_) std::exchange(opened_, {})();
 }
 
+Duration ZookeeperClient::patience() const {
+  if (turns_ && stage_ != Stage::Open) return session_->timeout / std::ssize(endpoints_);
+  return session_->timeout / 3 * 2;
+}
+
 // Sends a ping after a third of the timeout without requests. Connects to another member after two thirds without
 // received data.
 void ZookeeperClient::tick() {
   const Duration third = session_->timeout / 3;
-  const Instant next = std::min(last_sent_ + third, last_heard_ + 2 * third);
+  const Instant next = std::min(last_sent_ + third, last_heard_ + patience());
   loop_.call_at(std::max(next, loop_.now() + milliseconds(1)), guard_.wrap([this, attempt = attempt_] {
     if (attempt != attempt_ || session_ == nullptr) return;
     const Duration part = session_->timeout / 3;
-    if (loop_.now() >= last_heard_ + 2 * part) return break_off(false);
+    if (loop_.now() >= last_heard_ + patience()) return break_off(false);
     if (stage_ == Stage::Open && loop_.now() >= last_sent_ + part) {
       send({.kind = ZnodeRequest::Kind::Ping}, [](const ZnodeReply*) {});
     }

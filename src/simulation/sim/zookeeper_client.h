@@ -30,6 +30,9 @@ class ZookeeperClient final : private env::ConnectionHandler {
 
   // Sets the members for the next connection.
   void set_endpoints(std::vector<env::Address> endpoints) { endpoints_ = std::move(endpoints); }
+  // From now on the client tries the members in turn, each for its share of the session's timeout, as Java's client
+  // does. Otherwise it draws a member for each connection.
+  void take_turns() { turns_ = 0; }
 
   // Begins a session. Requires that there is none. `opened` runs when the first handshake is answered.
   void begin(Duration timeout, Function<void()> opened);
@@ -80,6 +83,8 @@ class ZookeeperClient final : private env::ConnectionHandler {
   // Fails all open requests. Then reconnects or, with `over`, ends the session.
   void break_off(bool over);
   void tick();
+  // The time without received data after which the client leaves its member.
+  Duration patience() const;
   void write(std::string bytes);
   verify::SessionConnection& here() { return session_->connections.back(); }
   Instant now() const { return context_.scheduler.now(); }
@@ -92,6 +97,7 @@ class ZookeeperClient final : private env::ConnectionHandler {
   Rng rng_;
   std::unique_ptr<env::Network> network_;
   std::vector<env::Address> endpoints_;
+  std::optional<size_t> turns_;  // the connections since take_turns()
   Guard guard_;
 
   verify::SessionHistory* session_ = nullptr;  // an element of history_.sessions, whose address is stable

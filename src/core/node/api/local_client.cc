@@ -104,6 +104,9 @@ void LocalClient::receive(std::vector<Delivery> deliveries) {
       set_access(std::move(*access));
     } else if (const auto* news = std::get_if<SessionNews>(&delivery)) {
       if (listener_ != nullptr) listener_->on_session(*news);
+    } else if (const auto* progress = std::get_if<MemberProgress>(&delivery)) {
+      progress_ = *progress;
+      if (listener_ != nullptr) listener_->on_progress();
     } else if (listener_ != nullptr) {
       listener_->on_stop();
     }

@@ -28,6 +28,7 @@ class LocalClient final : public Client, public DeliveryPort {
   uint64_t cluster_id() const override { return cluster_id_; }
   MemberId member_id() const override { return member_id_; }
   View view() const override { return view_; }
+  MemberProgress progress() const override { return progress_; }
   const auth::Judge& judge() const override { return judge_; }
   store::Revision revision() const override { return revision_; }
   void note_missing(const auth::TriedCaller& caller, const auth::MissingRight& missing) override;
@@ -105,6 +106,7 @@ class LocalClient final : public Client, public DeliveryPort {
   ChangeListener* listener_ = nullptr;
   ProposalTicket last_ticket_ = 0;
   View view_;
+  MemberProgress progress_;
   auth::Judge judge_;
   store::Revision revision_{0};
   std::vector<Submission> outgoing_;  // of this turn

@@ -125,7 +125,8 @@ void Autopilot::prefer_leader(const std::vector<MemberState>& members) {
     const bool is_preferred =
         priority_of(member) > own_priority && !(parts_.leaves_when_slow && pace.is_much_slower(member.id));
     const bool is_better = is_slow ? pace.is_quick(member.id) : is_preferred;
-    if (!is_better || !member.votes || member.health.steady < wait) continue;
+    if (!is_better || !member.votes || member.health.steady < wait || parts_.progress.avoids_leading(member.id))
+      continue;
     if (best == nullptr || merit(member) > merit(*best)) best = &member;
   }
   if (best == nullptr) return;

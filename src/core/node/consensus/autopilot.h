@@ -13,6 +13,7 @@
 #include "core/node/consensus/leadership_transfer.h"
 #include "core/node/consensus/membership_server.h"
 #include "core/node/consensus/pace_watch.h"
+#include "core/node/consensus/progress_watch.h"
 #include "core/node/consensus/raft_driver.h"
 #include "core/node/membership.h"
 #include "foundation/base/log.h"
@@ -27,6 +28,7 @@ class Autopilot {
     MembershipServer& membership;
     LeadershipTransfer& transfer;
     const PaceWatch& pace;
+    const ProgressWatch& progress;
     bool leaves_when_slow = true;  // a slow leader transfers its leadership
     Logger log;
   };

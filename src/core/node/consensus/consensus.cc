@@ -30,6 +30,7 @@ void Consensus::start() {
   driver_.start();
   on_configuration(driver_.raft().configuration());
   driver_.feed(raft::Wake{});
+  progress_.start(*peers_);
 }
 
 // ---- Outputs of raft ----------------------------------------------------------------------------
@@ -53,32 +54,21 @@ void Consensus::on_output(raft::Output& output) {
     snapshots_.send_newest(to, driver_.status().term,
                            [this, to](bool delivered) { driver_.feed(raft::SnapshotSent{to, delivered}); });
   }
+  progress_.on_committed(output.committed);
   if (!output.committed.empty()) state_.post(&StatePort::committed, std::move(output.committed));
 }
 
 void Consensus::on_durable(raft::Persist done) {
   for (raft::Envelope& envelope : done.then_send) peers_->send(std::move(envelope));
-  stalled_ = false;
   driver_.persisted(done.id);
   changes_.check();
 }
 
-// Rule 8 of the architecture: a leader whose disk hangs steps down, so that another member takes over.
 void Consensus::on_deadline() {
-  if (driver_.is_leader()) {
-    followers_.observe(loop_.now(), driver_.raft().progress(), driver_.raft().last_index());
-    autopilot_.run();
-    pruning_.run();
-  }
-  const auto since = log_.busy_since();
-  if (!since || stalled_ || loop_.now() - *since < options_.raft.election) return;
-  stalled_ = true;
-  logger_.warn("the disk of the log has not responded for {} ms{}",
-               std::chrono::duration_cast<milliseconds>(loop_.now() - *since).count(),
-               driver_.is_leader() ? "; stepping down" : "");
-  if (driver_.is_leader() && driver_.raft().configuration().members.size() > 1) {
-    driver_.feed(raft::StepDown{"the disk of the log is stalled"});
-  }
+  if (!driver_.is_leader()) return;
+  followers_.observe(loop_.now(), driver_.raft().progress(), driver_.raft().last_index());
+  autopilot_.run();
+  pruning_.run();
 }
 
 void Consensus::on_raft_status(const raft::Status& before, const raft::Status& now) {
@@ -97,6 +87,10 @@ void Consensus::on_raft_status(const raft::Status& before, const raft::Status& n
   proposals_.on_raft_status(before, now);
   if (options_.observer != nullptr) options_.observer->raft_status(now);
   state_.post(&StatePort::on_raft_status, now);
+  if (before.leader == now.leader && before.term == now.term) return;
+  if (now.leader != kNoMember) leader_calls_.end_before(now.term);
+  // This follows the end of the calls, so that their failures do not count against the new leader.
+  progress_.forget_leader();
 }
 
 // ---- Members ------------------------------------------------------------------------------------
@@ -162,8 +156,9 @@ void Consensus::leader_stats(Function<void(std::optional<StateStats::Leader>)> d
 void Consensus::clocks(Function<void(ClockReport)> done) {
   ClockReport report = clock_.report(loop_.now(), loop_.wall());
   for (const raft::Member& member : configuration().members) {
-    const Duration wait = member.id == driver_.self() ? log_.busy_for() : followers_.of(member.id).unacknowledged;
-    if (wait >= kStallLimit) report.stalled.push_back(member.id);
+    const bool is_stalled = member.id == driver_.self() ? progress_.progress().disk_hangs
+                                                        : followers_.of(member.id).unacknowledged >= kStallLimit;
+    if (is_stalled) report.stalled.push_back(member.id);
   }
   done(std::move(report));
 }
@@ -178,6 +173,7 @@ void Consensus::measure(env::MetricPage& page) const {
   constexpr env::Metric kSpare{"witan_member_is_spare", Gauge, "1 while this member waits to replace a voter."};
   const auto in_seconds = [](Duration span) { return std::chrono::duration<double>(span).count(); };
   if (seeds_) seeds_->measure(page);
+  progress_.measure(page);
   page.add(kDiskWait, in_seconds(log_.busy_for()));
   page.add(kDurable, static_cast<double>(driver_.raft().durable_index().value));
   for (const MemberInfo& member : list_members(configuration())) {
@@ -214,6 +210,7 @@ void Consensus::compact(raft::Index index) {
 
 void Consensus::call(MemberId to, CallKind kind, peer::Priority priority, Blob payload, Duration timeout,
                      Function<void(Result<Blob>)> done) {
+  done = leader_calls_.track(kind, driver_.status().term, std::move(done));
   peers_->call(to, {static_cast<uint8_t>(kind), priority, std::move(payload)}, timeout,
                [done = std::move(done)](peer::CallResult result) mutable {
                  if (result) return done(std::move(*result));
@@ -274,6 +271,9 @@ void Consensus::on_message(raft::Envelope envelope) {
     first_level_heard_ = levels.first;
     state_.post(&StatePort::on_first_level, levels.first);
   }
+  progress_.on_report(envelope.from, envelope.report);
+  // Two unfit members would otherwise hand the leadership back and forth.
+  if (progress_.is_unfit() && std::holds_alternative<raft::TimeoutNow>(envelope.message)) return;
   gate_->receive(std::move(envelope));
 }
 
@@ -290,6 +290,7 @@ std::unique_ptr<peer::SnapshotSink> Consensus::on_snapshot(MemberId from, raft::
     snapshot_received(from, term, std::move(meta));  // stops this member if the sender is its leader
     return nullptr;
   }
+  progress_.on_snapshot();
   return snapshots_.receive(from, term, std::move(meta), size);
 }
 

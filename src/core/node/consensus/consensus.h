@@ -15,6 +15,8 @@
 //   Admissions          lets empty servers join
 //   Pruning             removes the members that the operator no longer wants
 //   PaceWatch           whether the leader alone is slow
+//   ProgressWatch       whether this member makes progress, and what follows if not
+//   LeaderCalls         the calls that end when their leader is replaced
 //   MemberFinder        finds members that have moved
 //   VoteGate            delays the first election until the seeds have shown no successor
 //   SeedWatch           notices another cluster at the seeds
@@ -35,6 +37,7 @@
 #include "core/node/consensus/autopilot.h"
 #include "core/node/consensus/change_requests.h"
 #include "core/node/consensus/cluster_clock.h"
+#include "core/node/consensus/leader_calls.h"
 #include "core/node/consensus/leader_stats.h"
 #include "core/node/consensus/leadership_transfer.h"
 #include "core/node/consensus/log_writer.h"
@@ -42,6 +45,7 @@
 #include "core/node/consensus/member_levels.h"
 #include "core/node/consensus/membership_server.h"
 #include "core/node/consensus/pace_watch.h"
+#include "core/node/consensus/progress_watch.h"
 #include "core/node/consensus/proposal_appender.h"
 #include "core/node/consensus/proposal_sender.h"
 #include "core/node/consensus/pruning.h"
@@ -77,6 +81,7 @@ struct ConsensusOptions {
   bool leaves_when_slow = true;
   PaceWatch::ProcessorTime processor_time = nullptr;
   std::function<void(const raft::Configuration&)> on_configuration;
+  std::function<void(const MemberProgress&)> on_progress;
   std::function<void(const founding::ServerReport&)> on_successor;  // the member must yield (core M20)
   std::function<void(const Error&)> on_broken;                      // before the member ends with that error (core M8)
 };
@@ -131,7 +136,6 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
   }
   void leader_stats(Function<void(std::optional<StateStats::Leader>)> done) override;
   void clocks(Function<void(ClockReport)> done) override;
-  void disk_wait(Function<void(Duration)> done) override { done(log_.busy_for()); }
   void common_level(Function<void(CommonLevel)> done) override {
     done(levels_.common(driver_.raft().configuration(), loop_.now()));
   }
@@ -139,6 +143,7 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
     peers_->set_levels({.limit = options_.levels.limit, .first = level});
   }
   void applied(raft::Index index, WallTime stamp) override;
+  void confirm_progress() override { progress_.on_confirmed(); }
   void when_durable(raft::Index index, Task done) override { driver_.when_durable(index, std::move(done)); }
   void read_log(raft::Index from, raft::Index to, size_t max_bytes,
                 Function<void(std::vector<raft::Entry>)> done) override {
@@ -194,7 +199,10 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
   LeadershipTransfer transfer_{driver_};
   FollowerWatch followers_{options_.raft.election};
   PaceWatch pace_;
-  Autopilot autopilot_{{driver_, followers_, membership_, transfer_, pace_, options_.leaves_when_slow, logger_}};
+  LeaderCalls leader_calls_;
+  ProgressWatch progress_{{driver_, log_, leader_calls_, options_.leaves_when_slow, options_.on_progress, logger_}};
+  Autopilot autopilot_{
+      {driver_, followers_, membership_, transfer_, pace_, progress_, options_.leaves_when_slow, logger_}};
   WantedNames wanted_;
   Admissions admissions_{{driver_, followers_, membership_, *this, wanted_, logger_}};
   Pruning pruning_{{driver_, followers_, membership_, *this, wanted_, logger_}};
@@ -203,7 +211,6 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
   std::optional<SeedWatch> seeds_;      // likewise
 
   bool wrong_release_ = false;       // see MemberLevels::check_release(); all messages are dropped
-  bool stalled_ = false;             // the disk of the log does not respond, and this was logged
   bool peers_await_commit_ = false;  // the peers were given a configuration that is not committed yet
   Task when_removed_;
   Function<void(peer::Responder)> reporter_;

@@ -94,7 +94,7 @@ struct Attached {
 };
 struct Stopping {};
 using Delivery = std::variant<PageSpan, PageEnd, ProposalReply, ReadReply, Gap, View, Attached, Stopping, Task,
-                              SessionNews, auth::TablesPtr>;
+                              SessionNews, auth::TablesPtr, MemberProgress>;
 
 class DeliveryPort {
  public:

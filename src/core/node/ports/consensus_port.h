@@ -41,6 +41,8 @@ class ConsensusPort : public MemberCalls {
   virtual void read_index(Function<void(Result<raft::Index>)> done) = 0;
   // Reports that all entries up to `index` are applied. `stamp` is the largest stamp among them.
   virtual void applied(raft::Index index, WallTime stamp) = 0;
+  // Called once for each MemberProgress that the state has received.
+  virtual void confirm_progress() = 0;
 
   // ---- Members
   virtual void change_members(MemberChange change, Function<void(Result<ChangeResult>)> done) = 0;
@@ -49,8 +51,6 @@ class ConsensusPort : public MemberCalls {
   virtual void leader_stats(Function<void(std::optional<StateStats::Leader>)> done) = 0;
   // Returns the members' clocks, and the time that decides about expiry.
   virtual void clocks(Function<void(ClockReport)> done) = 0;
-  // See Status::disk_wait.
-  virtual void disk_wait(Function<void(Duration)> done) = 0;
   // Returns the highest feature level that all members accept. For the leader only.
   virtual void common_level(Function<void(CommonLevel)> done) = 0;
   // Sets the first level that this member reports to the others.

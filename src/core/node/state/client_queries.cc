@@ -312,13 +312,7 @@ void ClientQueries::move_leader(ClientId client, MemberId to, Reply<Result<>> do
 
 // ---- Maintenance --------------------------------------------------------------------------------
 
-void ClientQueries::status(ClientId client, Reply<Status> done) {
-  state_.consensus().post(&ConsensusPort::disk_wait, [this, client, done = std::move(done)](Duration wait) mutable {
-    Status status = state_.status();
-    status.disk_wait = wait;
-    answer(client, std::move(done), std::move(status));
-  });
-}
+void ClientQueries::status(ClientId client, Reply<Status> done) { answer(client, std::move(done), state_.status()); }
 
 void ClientQueries::quotas(ClientId client, Reply<std::vector<store::PrefixQuota>> done) {
   answer(client, std::move(done), state_.store().quotas());

@@ -196,10 +196,10 @@ void Proposer::fail_ordered() {
   }
 }
 
-void Proposer::expire(Instant now) {
-  while (const auto request = pending_.expired(now)) {
+void Proposer::expire(Instant due, bool serves) {
+  while (const auto request = pending_.expired(due)) {
     const PendingProposals::PendingProposal* proposal = pending_.find(*request);
-    if (has_leader_ && !proposal->waiting_command.is_null()) {
+    if (has_leader_ && serves && !proposal->waiting_command.is_null()) {
       resolve(*request, NotApplied{Refusal::TooManyRequests, "the write did not get its turn in time"});
     } else if (!proposal->maybe_appended) {
       resolve(*request, NotApplied{Refusal::NoLeader, "no leader was found in time"});
@@ -208,7 +208,7 @@ void Proposer::expire(Instant now) {
     }
   }
   turns_.drop_before(pending_.oldest().value_or(UINT64_MAX));
-  failed_ += parts_.lease_ends.fail(Unknown::Why::Timeout, now);
+  failed_ += parts_.lease_ends.fail(Unknown::Why::Timeout, due);
 }
 
 void Proposer::stop() {

@@ -82,8 +82,8 @@ class Proposer final : public ProposalOutcomes {
   void log_ends(raft::Term term, raft::Index last) override;
   void out_of_order(std::vector<uint64_t> requests) override;
 
-  // Fails the proposals whose deadline has passed.
-  void expire(Instant now);
+  // Fails the proposals whose deadline is not after `due`. `serves`: see MemberProgress.
+  void expire(Instant due, bool serves);
   // Sends the proposals that wait for a leader, if there is one. First fails those whose clients may have left.
   void send_held();
   // Fails all waiting proposals, and refuses later ones.

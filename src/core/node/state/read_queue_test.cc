@@ -25,11 +25,11 @@ struct RecordingConsensus final : ConsensusPort {
   void propose_all_in(raft::Term, std::vector<Blob>, Function<void(raft::ProposeResult)>) override {}
   void propose_checkpoint(raft::Term, store::LeaseCheckpoint) override {}
   void applied(raft::Index, WallTime) override {}
+  void confirm_progress() override {}
   void change_members(MemberChange, Function<void(Result<ChangeResult>)>) override {}
   void transfer_leadership(MemberId, Function<void(Result<>)>) override {}
   void leader_stats(Function<void(std::optional<StateStats::Leader>)>) override {}
   void clocks(Function<void(ClockReport)>) override {}
-  void disk_wait(Function<void(Duration)>) override {}
   void common_level(Function<void(CommonLevel)>) override {}
   void set_first_level(uint32_t) override {}
   void when_durable(raft::Index, Task) override {}

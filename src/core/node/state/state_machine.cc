@@ -299,8 +299,7 @@ void StateMachine::tick() {
   stamp_lead_ = stamp_lead_.with(store_->largest_stamp(), loop_.wall());
   report_ready();
   level_raiser_.run();
-  proposer_.expire(loop_.now());
-  reads_.expire(loop_.now());
+  expire_requests();
   subscribers_.report_gaps();
   subscribers_.end_old_page();
   wake_consensus();
@@ -316,6 +315,20 @@ void StateMachine::tick() {
     digest_checker_.compare(members_.newest());
   }
   if (!replacing()) upkeep_.run(*store_);
+}
+
+void StateMachine::set_progress(const MemberProgress& progress) {
+  progress_ = progress;
+  consensus_->post(&ConsensusPort::confirm_progress);
+  expire_requests();
+}
+
+void StateMachine::expire_requests() {
+  const Instant now = loop_.now();
+  const Instant due =
+      progress_.serves() ? now : std::max(now, progress_.gives_up_before(now) + options_.request_timeout);
+  proposer_.expire(due, progress_.serves());
+  reads_.expire(due);
 }
 
 // Called after entries were applied, and by tick().

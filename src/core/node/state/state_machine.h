@@ -93,6 +93,7 @@ class StateMachine final : public StatePort, public RequestPort {
   // Runs `ready` once, when this member can serve: a leader is known and the state has caught up with it.
   void on_ready(Task ready);
   void on_fatal(Function<void(Error)> fatal) { fatal_ = std::move(fatal); }
+  void set_progress(const MemberProgress& progress);
   // Notifies the clients, and fails waiting requests as Stopping. New requests are refused. Calls `done` after the
   // state's digest is recorded for the next start.
   void stop(Task done);
@@ -176,6 +177,8 @@ class StateMachine final : public StatePort, public RequestPort {
 
   // Periodic work, and what the parts need from consensus.
   void tick();
+  // Fails the requests whose time is up. It is up earlier while the member makes no progress (core G4).
+  void expire_requests();
   void check_limits();
   BackupAge::Readings backup_readings() const;
   ProposeAsLeader leader_proposer();
@@ -196,6 +199,7 @@ class StateMachine final : public StatePort, public RequestPort {
   raft::TermSpans applied_terms_;
   KnownMembers members_;
   raft::Status raft_status_;
+  MemberProgress progress_;
   bool members_applied_ = false;   // a configuration was applied that consensus has not been told of
   bool consensus_asleep_ = false;  // the last applied index was posted quietly
 

@@ -27,6 +27,10 @@ class FakeClient final : public Client {
   // ---- controls for tests
   View next_view{.leader = MemberId(7), .term = 3, .is_learner = false, .is_leader = true, .number = 1};
   void set_view(const View& view);
+  void set_progress(const MemberProgress& progress) {
+    progress_ = progress;
+    listener_->on_progress();
+  }
   // If set, the outcome of the next proposal, which is then not applied.
   std::optional<Outcome> next_outcome;
   // If set, the result of the next read, renewal, query or history.
@@ -80,6 +84,7 @@ class FakeClient final : public Client {
   uint64_t cluster_id() const override { return 0xc1; }
   MemberId member_id() const override { return MemberId(7); }
   View view() const override { return view_; }
+  MemberProgress progress() const override { return progress_; }
   const auth::Judge& judge() const override { return judge_; }
   store::Revision revision() const override { return revision_; }
   void listen(ChangeListener& listener) override { listener_ = &listener; }
@@ -144,6 +149,7 @@ class FakeClient final : public Client {
   ChangeListener* listener_ = nullptr;
   std::vector<store::KeyRange> woken_for_ = {store::KeyRange::all()};
   View view_ = next_view;
+  MemberProgress progress_;
   store::Revision revision_{1};
   std::optional<store::Revision> gap_from_;
   ProposalTicket last_ticket_ = 0;

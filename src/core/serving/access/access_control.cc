@@ -36,7 +36,7 @@ AccessControl::AccessControl(env::Loop& loop, node::StateClient& client, const A
 // ---- Logins
 
 void AccessControl::log_in(Login login, Function<void(Result<std::string>)> done) {
-  if (login.may_be_stale && client_.view().leader == kNoMember) return verify(std::move(login), std::move(done));
+  if (login.may_be_stale && !client_.has_working_leader()) return verify(std::move(login), std::move(done));
   client_.sync(guard_.wrap([this, login = std::move(login), done = std::move(done)](const auto& synced) mutable {
     if (synced || login.may_be_stale) return verify(std::move(login), std::move(done));
     done(fail(Code::Unavailable, synced.error().message));
@@ -84,7 +84,7 @@ bool AccessControl::may_lag_behind(std::string_view token) const {
   const std::optional<uint64_t> revision = tokens_.stated_revision(token);
   const bool may_be_newer =
       revision ? *revision > judge().tables().revision : enabled() && judge().token_with_secret(token) == nullptr;
-  return may_be_newer && client_.view().leader != kNoMember;
+  return may_be_newer && client_.has_working_leader();
 }
 
 bool is_user(const auth::Standing& caller) {

@@ -224,6 +224,24 @@ Duration Network::delay() {
   return span * slowness_;
 }
 
+Instant Network::arrival(const Direction& direction, size_t bytes) {
+  constexpr Duration kFirstRetransmission = milliseconds(200);  // Linux's shortest timeout
+  Instant arrives = scheduler_.now() + delay();
+  const auto path = paths_.find({direction.from, direction.to});
+  if (path == paths_.end()) return std::max(direction.last_arrival, arrives);
+  const PathFaults& faults = path->second;
+  for (Duration wait = kFirstRetransmission; rng_.chance(faults.loss_percent, 100); wait *= 2) arrives = arrives + wait;
+  arrives = std::max(direction.last_arrival, arrives);
+  if (faults.bytes_per_second == 0) return arrives;
+  return arrives + Duration(seconds(1)) * static_cast<int64_t>(bytes) / faults.bytes_per_second;
+}
+
+bool Network::is_next_write_too_large(const Direction& direction) const {
+  const auto path = paths_.find({direction.from, direction.to});
+  if (path == paths_.end() || direction.in_flight.empty()) return false;
+  return direction.in_flight.front().second.size() > path->second.largest_write;
+}
+
 void Network::flush(End& end) {
   end.flush_posted_ = false;
   if (writes_held_) return;
@@ -254,7 +272,7 @@ void Network::transmit(Pipe& pipe, PipeId id, int to, std::string bytes) {
   Direction& direction = pipe.directions[to];
   if (pipe.ends[to] == nullptr && !pipe.lost[to]) return;
   direction.in_flight_bytes += bytes.size();
-  direction.last_arrival = std::max(direction.last_arrival, scheduler_.now() + delay());
+  direction.last_arrival = arrival(direction, bytes.size());
   direction.in_flight.emplace_back(direction.last_arrival, std::move(bytes));
   schedule(id, to);
 }
@@ -275,7 +293,8 @@ void Network::deliver(PipeId id, int side) {
   Pipe& pipe = found->second;
   Direction& direction = pipe.directions[side];
   direction.delivering = false;
-  if (blocked(direction.from, direction.to) || powered_off_.contains(direction.to)) {
+  if (blocked(direction.from, direction.to) || powered_off_.contains(direction.to) ||
+      is_next_write_too_large(direction)) {
     direction.held = true;
     return;
   }
@@ -422,6 +441,7 @@ void Network::unblock(MachineId from, MachineId to) {
 
 void Network::unblock_all() {
   refused_.clear();
+  for (const auto& [ends, faults] : std::exchange(paths_, {})) unblock(ends.first, ends.second);
   for (const auto& [from, to] : std::set(blocked_)) unblock(from, to);
 }
 

@@ -33,6 +33,14 @@ struct NetworkOptions {
   bool random_chunks = true;  // some chunks are split at a random byte
 };
 
+// Faults of the path from one machine to another. They apply to each stream on the path by itself.
+struct PathFaults {
+  // A larger write never arrives, and neither does the data behind it, because TCP repeats the lost packet for ever.
+  size_t largest_write = SIZE_MAX;
+  int64_t bytes_per_second = 0;  // 0: no limit
+  uint64_t loss_percent = 0;     // a lost write is repeated after TCP's timeout, which doubles with each further loss
+};
+
 class Network {
  public:
   Network(Scheduler& scheduler, Rng rng, NetworkOptions options)
@@ -51,6 +59,8 @@ class Network {
   void block(MachineId from, MachineId to) { blocked_.emplace(from, to); }
   void unblock(MachineId from, MachineId to);
   void unblock_all();
+  // The faults of a path last until unblock_all().
+  PathFaults& path(MachineId from, MachineId to) { return paths_[{from, to}]; }
   // Resets all streams between two machines. Data under way is lost.
   void cut(MachineId a, MachineId b);
   // The same, and refuses new connections between the two machines until unblock_all(), like a firewall.
@@ -116,6 +126,9 @@ class Network {
   void open(MachineId from, Loop& loop, const env::Address& address, Instant deadline,
             Function<void(Result<std::unique_ptr<env::Connection>>)> done);
   Duration delay();
+  // Returns the time at which a write of `bytes` arrives, which is never before the earlier writes.
+  Instant arrival(const Direction& direction, size_t bytes);
+  bool is_next_write_too_large(const Direction& direction) const;
   void flush(End& end);
   void transmit(Pipe& pipe, PipeId id, int to, std::string bytes);
   void schedule(PipeId id, int side);
@@ -137,6 +150,7 @@ class Network {
   uint16_t last_port_ = 40000;
   std::set<std::pair<MachineId, MachineId>> blocked_;
   std::set<std::pair<MachineId, MachineId>> refused_;
+  std::map<std::pair<MachineId, MachineId>, PathFaults> paths_;
   std::set<MachineId> powered_off_;
   std::map<MachineId, std::vector<PipeId>> reset_at_power_on_;  // streams of machines that lost their power
   int64_t slowness_ = 1;

@@ -335,6 +335,31 @@ TEST_F(NetworkTest, AStalledDirectionDeliversAllDataLater) {
   EXPECT_EQ(caller_.heard, all);
 }
 
+TEST_F(NetworkTest, ALargeWriteHoldsBackTheRestOfItsStreamUntilThePathIsHealed) {
+  establish();
+  network_.path(1, 2).largest_write = 100;
+  for (const size_t bytes : {100, 101, 1}) {
+    caller_.say(std::string(bytes, 'x'));
+    run_for(seconds(10));
+    EXPECT_EQ(callee().heard.size(), 100U);
+  }
+  network_.unblock_all();
+  run_for(seconds(1));
+  EXPECT_EQ(callee().heard.size(), 202U);
+}
+
+TEST_F(NetworkTest, ANarrowPathTakesItsTimeInOneDirection) {
+  establish();
+  network_.path(1, 2).bytes_per_second = 100;
+  caller_.say(letters(500));
+  callee().say(letters(500));
+  run_for(seconds(4));
+  EXPECT_EQ(caller_.heard.size(), 500U);
+  EXPECT_LT(callee().heard.size(), 500U);
+  run_for(seconds(2));
+  EXPECT_EQ(callee().heard, letters(500));
+}
+
 // ---- Lost machines ------------------------------------------------------------------------------
 
 class VanishedTest : public NetworkTest {

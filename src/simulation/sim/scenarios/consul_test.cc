@@ -56,7 +56,7 @@ TEST_F(Consul, AMemberCatchesUpWithTheIndexOfAStaleQuery) {
 
 TEST_F(Consul, AChangeInsideASnapshotWakesAQuery) {
   const int64_t index = put("dir/a");
-  other_.read({.kind = ConsulRead::Kind::Prefix, .name = "dir/", .index = index, .wait = seconds(50)});
+  other_.read({.kind = ConsulRead::Kind::Prefix, .name = "dir/", .stale = true, .index = index, .wait = seconds(50)});
   world_.run_for(milliseconds(100));
   world_.isolate(world_.follower());
   world_.run_for(seconds(10));

@@ -27,7 +27,7 @@ TEST(Reads, ADeposedLeaderReturnsNoStaleData) {
   const MachineId next = world.wait_for_other_leader(old);
   world.client(next).put("a", "new").expect_ok();
   Answer read = here.get("a");
-  read.expect_none_for(seconds(2));
+  read.expect_none_for(milliseconds(500));    // a longer wait would end the read (core G4)
   here.get_locally("a").expect_value("old");  // serializable reads may be stale
   world.heal_network();
   read.expect_value("new");

@@ -1,0 +1,32 @@
+// The errors by which a member reports its own progress (core G2), to probes and in MemberStatus::errors.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "core/node/member_progress.h"
+#include "services/status/cluster_status.h"
+
+namespace witan::health {
+
+// A stall is reported as these two texts and its reason. `witan status` replaces the first one by the member's name.
+inline constexpr std::string_view kThisMember = "this member";
+inline constexpr std::string_view kNoProgress = " makes no progress: ";
+
+inline std::string stall_error(node::Stall stall) {
+  return std::string(kThisMember).append(kNoProgress).append(node::text_of(stall).reason);
+}
+
+// A missing leader is left out, because each protocol has its own text for that.
+inline std::vector<std::string> errors_of(const node::MemberProgress& progress) {
+  using enum node::Stall;
+  std::vector<std::string> errors;
+  if (progress.disk_hangs) errors.emplace_back(kDiskHangs);
+  if (progress.stall != None && progress.stall != NoLeader && progress.stall != Disk) {
+    errors.push_back(stall_error(progress.stall));
+  }
+  return errors;
+}
+
+}  // namespace witan::health

@@ -1,0 +1,27 @@
+// Worlds with lasting faults, of fixed seeds.
+#include <gtest/gtest.h>
+
+#include <cstdint>
+#include <set>
+#include <string>
+
+#include "simulation/sim/lasting/faults.h"
+#include "simulation/sim/lasting/world.h"
+
+namespace witan::sim::lasting {
+
+TEST(LastingFaults, EveryKindOfFaultIsDrawn) {
+  std::set<std::string> drawn;
+  Rng rng(1);
+  for (int world = 0; world < 1000; ++world) drawn.insert(describe(draw_faults(rng).front()));
+  constexpr size_t kOfPaths = 4 * 4 * 2;  // kinds, patterns, and with or without the clients
+  EXPECT_EQ(drawn.size(), 5 + kOfPaths);
+}
+
+TEST(LastingFaults, ProbesWriteThroughoutAWorld) {
+  const Verdict verdict = World(draw_plan(1)).run();
+  ASSERT_TRUE(verdict.violations.empty()) << verify::describe(verdict.violations.front());
+  EXPECT_GT(verdict.counts.at("calls"), 1000u);
+}
+
+}  // namespace witan::sim::lasting
