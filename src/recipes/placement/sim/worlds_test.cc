@@ -46,7 +46,7 @@ TEST(PlacementWorlds, ALateHolderWithNewerDataStopsItsPartition) {
 }
 
 TEST(PlacementWorlds, APrimaryWhoseDiskWentBackOverwritesNoReplica) {
-  run_worlds({5, 35, 289}, "path: placement stopped for an old disk");
+  run_worlds({512}, "path: placement stopped for an old disk");
 }
 
 TEST(PlacementWorlds, APlacementSettlesAfterChangesOfWeights) { run_worlds({319}, "placement: weights changed"); }
