@@ -60,7 +60,7 @@ def test_leader_whose_large_packets_are_dropped_gives_way(cluster, app):
         assert dropped() > 0 and cluster.leader() is not leader
         assert "stepping down as leader" in leader.log()
         eventually(lambda: stall_of(app, leader) == "no_entries", 30)
-        eventually(lambda: "also its MTU" in cluster.operator.witan("status", code=None), 30)
+        assert "also its MTU" in cluster.operator.witan("status", code=None)
 
 
 def test_member_that_is_cut_off_sends_away_the_clients_that_need_a_quorum(cluster, app):

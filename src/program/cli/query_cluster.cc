@@ -186,15 +186,25 @@ std::vector<Answer> query_all_members(const ClusterQuery& query) {
   return answers;
 }
 
-// A member that refuses connections for a while looks like one that is down. The difference matters only without a
-// quorum, so a cluster that serves is reported at once. So is one that denies the request.
+// True if a member has a working link to a member that has not answered.
+bool misses_running_member(const std::vector<Answer>& answers) {
+  const auto is_missing = [&](const auto& link) {
+    const auto is_its_answer = [&](const Answer& one) { return one.status.id == link.first; };
+    return link.second.works == true && std::ranges::none_of(answers, is_its_answer);
+  };
+  return std::ranges::any_of(answers,
+                             [&](const Answer& one) { return std::ranges::any_of(one.status.links, is_missing); });
+}
+
+// A member that refuses connections for a while looks like one that is down. A cluster that serves is reported at once,
+// unless its members know that the other one runs. So is a cluster that denies the request.
 std::vector<Answer> query_despite_refusals(const ClusterQuery& query) {
   const auto is_conclusive = [](const Answer& one) { return one.status.serves() || one.status.refuses_caller; };
   for (;; query.sender.pause(kRefusalPoll)) {
     const bool is_last = query.sender.now() >= query.outwait_refusals_until;
     std::vector<Answer> answers = query_all_members(query);
-    if (is_last || std::ranges::any_of(answers, is_conclusive) || std::ranges::none_of(answers, &Answer::is_refused))
-      return answers;
+    if (is_last || std::ranges::none_of(answers, &Answer::is_refused)) return answers;
+    if (std::ranges::any_of(answers, is_conclusive) && !misses_running_member(answers)) return answers;
   }
 }
 

@@ -26,12 +26,14 @@ Stall stall_of(const ProgressFacts& facts, Duration election) {
     if (is_left_behind && facts.apply >= election) return Stall::Apply;
     if (facts.leaderless >= limit && facts.apply >= limit) return Stall::Apply;
     if (facts.leaderless >= limit && !planted(Bug::CutOffMemberKeepsClients)) return Stall::NoLeader;
-    if ((is_left_behind || lags) && facts.disk >= election) {
+    // A member with a hanging disk applies entries in bursts, and its clients need longer than a pause to leave.
+    if ((is_left_behind || lags || facts.stall_before == Stall::Disk) && facts.disk >= election) {
       return planted(Bug::HangingDiskKeepsClients) ? Stall::None : Stall::Disk;
     }
     if (is_left_behind) return Stall::NoEntries;
     if (lags) return Stall::Lagging;
-    if (facts.forwarding >= limit) return Stall::NoForwarding;
+    // One late answer proves little, and neither does the quiet after the waiting requests have failed.
+    if (facts.forwarding >= limit || facts.since_forwarding_stalled < limit) return Stall::NoForwarding;
   }
   return facts.commit.idle >= kStallLimit ? Stall::NoCommit : Stall::None;
 }

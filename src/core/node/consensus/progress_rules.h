@@ -29,6 +29,10 @@ struct ProgressFacts {
   WorkWait behind;        // of the entries that another member has applied
   Duration forwarding{};  // WorkWait::idle of the writes, or of the reads and renewals, that were sent to the leader
 
+  Stall stall_before = Stall::None;  // the result of the last judgement
+  // The time since `forwarding` has last reached its limit under this leader.
+  Duration since_forwarding_stalled = Duration::max();
+
   // ---- Only on a leader
   WorkWait commit;
   // So many followers have complained about this leader that the others are no quorum.

@@ -41,6 +41,13 @@ TEST(ProgressRules, MemberServesWhileNoOtherMemberIsAhead) {
   EXPECT_EQ(judged(leading({.apply = seconds(60)})).retreat, Retreat::None);
 }
 
+TEST(ProgressRules, ShortAdvanceEndsNoEpisode) {
+  EXPECT_EQ(judged({.disk = seconds(9), .stall_before = Stall::Disk}).stall, Stall::Disk);
+  EXPECT_EQ(judged({.stall_before = Stall::Disk}).stall, Stall::None);
+  EXPECT_EQ(judged({.since_forwarding_stalled = seconds(2) - kJust}).stall, Stall::NoForwarding);
+  EXPECT_EQ(judged({.since_forwarding_stalled = seconds(2)}).stall, Stall::None);
+}
+
 TEST(ProgressRules, SoleVoterStaysAndKeepsItsClients) {
   const Duration ages = seconds(60);
   const Judgement judgement = judged(

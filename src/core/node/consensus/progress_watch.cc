@@ -82,6 +82,7 @@ void ProgressWatch::forget_leader() {
   led_for_ = {};
   forwards_ = CallMeter(parts_.calls.forwards());
   questions_ = CallMeter(parts_.calls.questions());
+  forwarding_stalled_at_.reset();
   complaint_counts_until_ = Instant();
   snapshot_after_.reset();
   for (auto& [member, heard] : heard_) heard.report.complains = false;
@@ -127,6 +128,7 @@ void ProgressWatch::measure_waits(Duration passed) {
   if (has_leader) {
     forwards_.sample(passed, parts_.calls.forwards(), election());
     questions_.sample(passed, parts_.calls.questions(), election());
+    if (forwarding() >= idle_limit(election())) forwarding_stalled_at_ = now();
   }
 
   const Duration disk = parts_.log.busy_for();
@@ -145,7 +147,9 @@ ProgressFacts ProgressWatch::facts() const {
           .disk = parts_.log.busy_for(),
           .apply = std::max(apply_.wait().idle, unconfirmed_for_),
           .behind = behind_.wait(),
-          .forwarding = std::max(forwards_.idle(), questions_.idle()),
+          .forwarding = forwarding(),
+          .stall_before = progress_.stall,
+          .since_forwarding_stalled = forwarding_stalled_at_ ? now() - *forwarding_stalled_at_ : Duration::max(),
           .commit = commit_.wait(),
           .fails_followers = driver.is_leader() && fails_followers(),
           .others_can_lead = driver.is_leader() && others_can_lead(),

@@ -5,6 +5,7 @@
 // learns whether its followers would do better without it.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -102,6 +103,7 @@ class ProgressWatch {
   void sample();
   void measure_waits(Duration passed);
   ProgressFacts facts() const;
+  Duration forwarding() const { return std::max(forwards_.idle(), questions_.idle()); }
   bool fails_followers() const;
   bool others_can_lead() const;
   // Returns null if the member has sent no message within an election timeout.
@@ -130,6 +132,7 @@ class ProgressWatch {
   // These two kinds of calls use different connections, so each may be stuck alone.
   CallMeter forwards_{parts_.calls.forwards()};
   CallMeter questions_{parts_.calls.questions()};
+  std::optional<Instant> forwarding_stalled_at_;
   bool has_logged_disk_ = false;  // for the unfinished write
 
   // Each instant is the end of the time for which an observation counts.

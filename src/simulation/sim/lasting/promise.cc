@@ -15,18 +15,23 @@ bool is_total(const Fault& fault) {
   return fault.kind == FaultKind::Silent || fault.kind == FaultKind::Frozen || is_cut_off;
 }
 
-// A slow member may stay below the limit of each step. An agent's probes are small, so only the timeout of a large
-// request shows that its own path drops large packets.
-bool is_detected_late(ClientKind client, const std::vector<Fault>& faults) {
-  const auto drops_requests = [](const Fault& one) { return one.kind == FaultKind::LargePackets && one.hits_clients; };
-  return std::ranges::all_of(faults, &Fault::only_delays) ||
-         (client == ClientKind::Agent && std::ranges::any_of(faults, drops_requests));
+// An agent's probes are small, so only the timeout of a large request shows that its own path drops large packets. With
+// five voters, a large write may have to fail at three followers before their complaints depose the leader.
+bool is_detected_late(ClientKind client, size_t voters, const Fault& fault) {
+  return fault.kind == FaultKind::LargePackets && (voters > 3 || (client == ClientKind::Agent && fault.hits_clients));
 }
 
-Promise promise_without_loss(ClientKind client, const std::vector<Fault>& faults) {
-  const Duration partial =
-      kPauseAtPartialFault + (is_detected_late(client, faults) ? kLateDetection : Duration::zero());
-  const Duration pause = std::ranges::any_of(faults, is_total) ? kPauseAtTotalFault : partial;
+Duration pause_at_partial_fault(ClientKind client, size_t voters, const std::vector<Fault>& faults) {
+  // A slow member may stay below the limit of each step, first as the leader and then as a follower.
+  if (std::ranges::all_of(faults, &Fault::only_delays) || loses_packets(faults)) return kShortestSession;
+  const bool is_late =
+      std::ranges::any_of(faults, [&](const Fault& one) { return is_detected_late(client, voters, one); });
+  return kPauseAtPartialFault + (is_late ? kLateDetection : Duration::zero());
+}
+
+Promise promise_at_one_member(ClientKind client, size_t voters, const std::vector<Fault>& faults) {
+  const Duration partial = pause_at_partial_fault(client, voters, faults);
+  const Duration pause = std::ranges::all_of(faults, is_total) ? kPauseAtTotalFault : partial;
   const Duration own = std::ranges::any_of(faults, &Fault::hides_member) ? kOwnTimeout : Duration::zero();
   switch (client) {
     case ClientKind::Library:
@@ -38,13 +43,6 @@ Promise promise_without_loss(ClientKind client, const std::vector<Fault>& faults
   return {kShortestSession + own, partial + own, partial + own};
 }
 
-// Losses are random, so no pause is promised. A client that writes nothing for a whole session is still a finding.
-Promise promise_at_one_member(ClientKind client, const std::vector<Fault>& faults) {
-  const Promise promise = promise_without_loss(client, faults);
-  if (!loses_packets(faults)) return promise;
-  return {promise.session, std::max(promise.pause, promise.session), std::max(promise.stale, promise.session)};
-}
-
 }  // namespace
 
 std::string_view name_of(ClientKind kind) {
@@ -53,10 +51,10 @@ std::string_view name_of(ClientKind kind) {
 }
 
 // The times add up, because a client may meet one faulty member after the other.
-Promise promise_to(ClientKind client, std::span<const std::vector<Fault>> victims) {
+Promise promise_to(ClientKind client, size_t voters, std::span<const std::vector<Fault>> victims) {
   Promise sum;
   for (const std::vector<Fault>& faults : victims) {
-    const Promise one = promise_at_one_member(client, faults);
+    const Promise one = promise_at_one_member(client, voters, faults);
     sum = {sum.session + one.session, sum.pause + one.pause, sum.stale + one.stale};
   }
   return sum;

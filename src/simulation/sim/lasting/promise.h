@@ -28,6 +28,6 @@ struct Promise {
 };
 
 // `victims` has the faults of each faulty member.
-Promise promise_to(ClientKind client, std::span<const std::vector<Fault>> victims);
+Promise promise_to(ClientKind client, size_t voters, std::span<const std::vector<Fault>> victims);
 
 }  // namespace witan::sim::lasting

@@ -111,7 +111,7 @@ class World::Impl final : private Observer::RaftListener {
   }
 
   void add_pair(ClientKind kind, MachineId home) {
-    const Promise promise = promise_to(kind, faults_);
+    const Promise promise = promise_to(kind, world_.members().size(), faults_);
     const std::string key = fmt::format("{}-{}", name_of(kind), progress_.clients.size());
     verify::ClientProgress& record =
         progress_.clients.emplace_back(fmt::format("{} (first at m{})", key, home), promise.pause, promise.stale);
