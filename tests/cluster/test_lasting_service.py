@@ -71,7 +71,7 @@ def test_member_that_is_cut_off_sends_away_the_clients_that_need_a_quorum(cluste
         assert etcd.refusal("Put", key=b"/app/cut")[0] == "UNAVAILABLE"
         victim.logs(f":{ETCD_PORT} refuses new connections")
         assert stall_of(app, victim) == "no_leader"
-        assert "it has no leader" in app.metrics(victim, "/readyz").body.decode()
+        assert "etcdserver: no leader" in app.metrics(victim, "/readyz").body.decode()
         assert app.metrics(victim, "/livez").status == 200
         app.witan("put", "/app/cut", "2")
     victim.logs("this member makes progress again")
@@ -79,12 +79,12 @@ def test_member_that_is_cut_off_sends_away_the_clients_that_need_a_quorum(cluste
 
 def test_follower_with_a_hanging_disk_sends_its_watchers_away(cluster, app):
     victim = follower_of(cluster)
-    zookeeper, states = app.kazoo(victim), []
+    writer, zookeeper, states = app.etcd(cluster.leader()), app.kazoo(victim), []
     zookeeper.add_listener(states.append)
     with app.etcd(victim).watch() as watch, lasting_faults.hanging_disk(victim) as waiting:
         watch.create(b"/app/disk")
-        for value in range(3):  # the member can still apply the entries of the write that hangs
-            app.retry(f"witan put /app/disk {value}")
+        for _ in range(300):  # the leader sends up to 256 messages without an acknowledgement
+            writer.put(b"/app/other", b"1")
         assert "its disk finishes no write" in end_of(watch).details()
         assert waiting() > 0 and stall_of(app, victim) == "disk"
         eventually(lambda: "SUSPENDED" in states, 30)

@@ -98,6 +98,7 @@ def test_grants_of_the_page_serve_an_application_and_its_agent(recommended):
     assert str(shop.context) in shop.run(page.command("--java"))
     operator.run(page.command("--renew"))
     renewed = recommended.application("shop", "renewed")
-    assert renewed.run(put) == "OK\n" and "authentication failed" in shop.run(put, 2)
+    put_offline = put.replace(" --members", "")  # with that flag, witan's own login would fail first
+    assert renewed.run(put) == "OK\n" and "authentication failed" in shop.run(put_offline, 2)
     operator.run(page.command("--revoke"))
-    assert "authentication failed" in renewed.run(put, 2)
+    assert "authentication failed" in renewed.run(put_offline, 2)

@@ -99,7 +99,9 @@ std::optional<std::string> known_error(Check check, const node::MemberProgress& 
   if (check == Check::Disk) return progress.disk_hangs ? std::optional<std::string>(health::kDiskHangs) : std::nullopt;
   const bool fails =
       progress.stall == node::Stall::Apply || (check == Check::QuorumRead && progress.stall != node::Stall::None);
-  return fails ? std::optional(health::stall_error(progress.stall)) : std::nullopt;
+  if (!fails) return std::nullopt;
+  if (progress.stall == node::Stall::NoLeader) return std::string(text_of(Error::NoLeader));  // as in etcd
+  return health::stall_error(progress.stall);
 }
 
 void run_next(std::shared_ptr<HealthCheck> work) {
