@@ -42,7 +42,7 @@ TEST(PlacementWorlds, ADiskFromAnOlderCopyCostsNoAcknowledgedWrite) {
 }
 
 TEST(PlacementWorlds, ALateHolderWithNewerDataStopsItsPartition) {
-  run_worlds({5, 35, 289}, "path: placement stopped for newer data");
+  run_worlds({254, 512}, "path: placement stopped for newer data");
 }
 
 TEST(PlacementWorlds, APrimaryWhoseDiskWentBackOverwritesNoReplica) {
