@@ -410,8 +410,9 @@ TEST_F(LibraryTest, LeaseEndsWhileTheServerIsCutOff) {
   const std::stop_callback on_stop(lock->stop_token(), [&] { stopped.set_value(); });
   cut.cut_off();
   const Result<Revision> lost = other.put("/a", "1");
-  ASSERT_FALSE(lost);
-  EXPECT_EQ(code_of(Client(cut.endpoint(), {.timeout = 500ms}).put("/b", "1")), Code::Unknown);
+  EXPECT_EQ(code_of(lost), Code::Unknown);
+  // A new connection gets no greeting, so the write is not sent.
+  EXPECT_EQ(code_of(Client(cut.endpoint(), {.timeout = 500ms}).put("/b", "1")), Code::Unavailable);
   stopped.get_future().wait();
   cut.reconnect();
   EXPECT_TRUE(Mutex(session, "/locks/cut").lock(20s));
