@@ -55,6 +55,8 @@ void OperatorReserve::add(Descriptor socket, Instant now) {
   waiting_ids_.add(host, last_id_);
 }
 
+// Ended connections free their places first, and the limits apply last. So a new probe displaces an older connection
+// only if all places are still in use.
 OperatorReserve::Decisions OperatorReserve::poll(Instant now) {
   Decisions decisions;
   for (auto next = admitted_.begin(); next != admitted_.end();) {
