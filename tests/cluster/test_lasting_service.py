@@ -107,8 +107,10 @@ def test_member_without_any_quorum_still_serves_what_needs_none(cluster, app):
         assert json.dumps(status).count("no leader") >= len(cluster.members)
 
 
-def test_kazoo_sees_each_of_many_answers_without_waiting_for_a_ping(app):
+def test_kazoo_sees_an_answer_that_leaves_together_with_an_event(app):
     """kazoo overlooks a packet that shares its TLS record with an earlier one. Its next ping is 13 s away."""
     zookeeper = app.kazoo(timeout=40)
-    for answer in [zookeeper.exists_async("/app") for _ in range(200)]:
-        answer.get(timeout=8)
+    zookeeper.create("/app/watched", makepath=True)
+    for _ in range(20):
+        zookeeper.get("/app/watched", watch=lambda event: None)
+        zookeeper.set_async("/app/watched", b"1").get(timeout=8)
