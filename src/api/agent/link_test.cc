@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -16,14 +17,18 @@
 
 namespace witan::agent::link_test {
 
+// A request with this text is lost on its way, like a packet that exceeds the MTU.
+constexpr std::string_view kLost = "/lost";
+
 // Answers each request with the status 200, unless its host is frozen.
 struct MemberEnd final : env::ConnectionHandler {
   MemberEnd(std::unique_ptr<env::Connection> made, std::string own, const std::set<std::string>& hosts)
       : connection(std::move(made)), host(std::move(own)), frozen(hosts) {
     connection->start(*this);
   }
-  void on_bytes(std::string_view) override {
-    if (!frozen.contains(host)) connection->write(Chain(Blob("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")));
+  void on_bytes(std::string_view bytes) override {
+    if (frozen.contains(host) || bytes.contains(kLost)) return;
+    connection->write(Chain(Blob("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")));
   }
   void on_closed(std::string_view) override {}
 
@@ -74,9 +79,9 @@ class AgentLinkTest : public ::testing::Test {
       if (!link_->has_leader()) loop_.call_at(loop_.now() + link_->search_pause(), [this] { probe(); });
     });
   }
-  Result<wire::Http1Answer> write() {
+  Result<wire::Http1Answer> write(std::string_view path = "/v1/kv/a") {
     std::optional<Result<wire::Http1Answer>> result;
-    const auto request = link_->send({.bytes = [this] { return link_->encode("PUT", "/v1/kv/a"); }},
+    const auto request = link_->send({.bytes = [&] { return link_->encode("PUT", path); }},
                                      [&](Result<wire::Http1Answer> answer) { result = std::move(answer); });
     EXPECT_TRUE(loop_.run_until([&] { return result.has_value(); }));
     return std::move(*result);
@@ -128,6 +133,14 @@ TEST_F(AgentLinkTest, SecondFrozenMemberDelaysTheSearchByOneSecond) {
   EXPECT_FALSE(write());
   EXPECT_TRUE(write());
   EXPECT_LT(loop_.now() - fault, milliseconds(4100));
+}
+
+TEST_F(AgentLinkTest, MemberThatAnswersProbesIsLeftWhenARequestTimesOutThere) {
+  start(3);
+  const std::string first = link_->member_host();
+  EXPECT_FALSE(write(kLost));
+  EXPECT_TRUE(write());
+  EXPECT_NE(link_->member_host(), first);
 }
 
 TEST_F(AgentLinkTest, WriteKeepsWaitingAtAMemberThatReturns) {

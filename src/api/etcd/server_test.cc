@@ -241,6 +241,29 @@ TEST_F(ServerTest, MemberThatIsBehindEndsEveryWatchAndSparesYoungConnections) {
   EXPECT_EQ(young.client.goaway_code(), 0);
 }
 
+TEST_F(ServerTest, CancelledCallIsOneFailureOfAConnectionThatWasMadeDuringAStall) {
+  stall(loop, client, node::Stall::NoEntries);
+  loop.run_for(seconds(1));
+  Peer peer(loop, server);
+  peer.pump();
+  loop.run_for(seconds(5));
+  PutRequest put;
+  put.set_key("k");
+  const auto cancel_before_the_failure = [&] {
+    client.next_outcome = node::NotApplied{node::Refusal::NoLeader, "no leader was found in time"};
+    const StreamId stream = peer.client.call(kPut, put.SerializeAsString());
+    peer.deliver();
+    peer.client.reset(stream);
+    peer.deliver();
+    peer.pump();
+  };
+  cancel_before_the_failure();
+  EXPECT_LT(peer.client.goaway_code(), 0);
+  cancel_before_the_failure();
+  EXPECT_EQ(peer.client.goaway_code(), 0);
+  EXPECT_EQ(client.proposals, 2U);
+}
+
 TEST_F(ServerTest, AClientApiVersionThatIsNotUtf8IsRefused) {
   Peer peer(loop, server);
   RangeRequest request;

@@ -116,5 +116,41 @@ TEST(WaitMeter, WorkThatKeepsUpHasNoAgeAndWorkThatFallsBehindIsNotIdle) {
   EXPECT_EQ(stops.wait().idle, Duration::zero());
 }
 
+class CallMeterTest : public ::testing::Test {
+ protected:
+  LeaderCalls::Done ask(CallKind kind = CallKind::ReadIndex) {
+    return calls_.track(kind, raft::Term(1), [](const auto&) {});
+  }
+  // Takes a sample each second, and returns the result of the last one.
+  Duration idle_after(int samples) {
+    for (int i = 0; i < samples; ++i) meter_.sample(seconds(1), calls_.questions(), kRetryTime);
+    return meter_.idle();
+  }
+
+  static constexpr Duration kRetryTime = seconds(2);
+  LeaderCalls calls_;
+  CallMeter meter_{calls_.questions()};
+};
+
+TEST_F(CallMeterTest, ReadsAndRenewalsWaitUntilOneOfThemIsAnswered) {
+  EXPECT_EQ(idle_after(3), Duration::zero());
+  LeaderCalls::Done read = ask();
+  LeaderCalls::Done renewal = ask(CallKind::RenewLeases);
+  EXPECT_EQ(idle_after(3), seconds(2));
+  ask(CallKind::Forward)(Blob());
+  EXPECT_EQ(idle_after(1), seconds(3)) << "writes use another connection";
+  read(Blob());
+  EXPECT_EQ(idle_after(1), Duration::zero());
+  EXPECT_EQ(idle_after(2), seconds(2));
+}
+
+TEST_F(CallMeterTest, FailedCallWaitsUntilItsRetryIsDue) {
+  ask()(fail(Code::Unavailable, "no connection"));
+  EXPECT_EQ(idle_after(2), seconds(2));
+  ask()(fail(Code::Unavailable, "no connection"));
+  EXPECT_EQ(idle_after(2), seconds(4));
+  EXPECT_EQ(idle_after(1), Duration::zero());
+}
+
 }  // namespace
 }  // namespace witan::node::progress_rules_test

@@ -160,6 +160,19 @@ TEST(LastingFaults, CutOffMemberSendsAwayOnlyTheClientsThatNeedAQuorum) {
   writer.get_locally("a").expect_nothing();
 }
 
+// No committed entry waits here, so only the state's silence shows the fault.
+TEST(LastingFaults, CutOffMemberWithAStuckStateStillEndsItsCalls) {
+  Scenario world;
+  const MachineId victim = world.follower();
+  Client client = connected_client(world, victim);
+  world.run_for(milliseconds(500));
+  world.isolate(victim);
+  world.member(victim).block_state(seconds(30));
+  const Instant sent = world.world().scheduler().now();
+  client.put("a", "1").expect_unknown();
+  EXPECT_LT(world.world().scheduler().now() - sent, seconds(7));
+}
+
 TEST(LastingFaults, WithoutAnyQuorumALaterWriteStillWaitsForTheNextLeader) {
   Scenario world;
   const MachineId survivor = world.follower(0);
