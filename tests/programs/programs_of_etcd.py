@@ -107,7 +107,8 @@ class Etcdctl(Program):
     events = ()  # which the watch must have printed
 
     def run(self, words, code=0):
-        return self.machine.run(f"{self.settings[0]}\n/usr/bin/etcdctl {words}", code)
+        """The settings print a warning while a member is down, which is no output of etcdctl."""
+        return self.machine.run(f"{{ {self.settings[0]}\n}} 2>> settings.log\n/usr/bin/etcdctl {words}", code)
 
     def start(self):
         self.spawn("watch", "/usr/bin/etcdctl watch --prefix /jobs/round- --rev 1", self.settings[0])
