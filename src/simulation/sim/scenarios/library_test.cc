@@ -92,10 +92,11 @@ TEST(Library, ALeaseIsCountedFromTheRequestAndNotFromTheAnswer) {
   const Instant first_deadline = holder.session().deadline();
   world.run_for(kTtl / 3 - milliseconds(500));  // the session sends a keep-alive after a third of the TTL
   for (const MachineId member : world.world().members()) world.partition_one_way(member, holder.machine());
-  world.run_for(milliseconds(4800));
+  world.run_for(seconds(2));  // after a longer silence, the client would send its keep-alive to another member
   EXPECT_EQ(holder.session().deadline(), first_deadline);
   world.heal_network();
   EXPECT_TRUE(world.run_until([&] { return holder.session().deadline() != first_deadline; }, milliseconds(300)));
+  EXPECT_LT(holder.session().deadline() - first_deadline, kTtl / 3 + milliseconds(100));
   world.isolate(holder.machine());
   EXPECT_TRUE(world.run_until([&] { return *next.granted; }));
   EXPECT_FALSE(holder.holds(lock.ticket));
