@@ -42,6 +42,7 @@ class ProbeHost final : public ClientProcess {
   History& history() { return history_; }
   std::vector<env::Address> addresses(uint16_t port) const {
     std::vector<env::Address> all;
+    all.reserve(settings.servers.size());
     for (const MachineId server : settings.servers) all.push_back({Network::host_of(server), port});
     return all;
   }

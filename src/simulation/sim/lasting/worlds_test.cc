@@ -14,7 +14,7 @@ TEST(LastingFaults, EveryKindOfFaultIsDrawn) {
   std::set<std::string> drawn;
   Rng rng(1);
   for (int world = 0; world < 1000; ++world) drawn.insert(describe(draw_faults(rng).front()));
-  constexpr size_t kOfPaths = 4 * 4 * 2;  // kinds, patterns, and with or without the clients
+  constexpr size_t kOfPaths = size_t{4} * 4 * 2;  // kinds, patterns, and with or without the clients
   EXPECT_EQ(drawn.size(), 5 + kOfPaths);
 }
 
