@@ -68,6 +68,7 @@ struct Backup {
   bool takes_any_name = false;
   store::RestorePlan plan{};
   founding::Lineage lineage{};
+  uint64_t cluster = 0;  // of which the backup was taken; 0: the backup does not say
 };
 // Initializes a vacant directory for one member of a new cluster whose state comes from a backup. Members that use the
 // same file, initial cluster, token, bump and hold form one cluster, because the cluster id is computed from all of

@@ -108,7 +108,7 @@ struct Node::Core {
   void on_progress(const MemberProgress& progress);
   void displace();
   void make_peers(Rng rng);
-  void expect_replay(const AppliedState& applied, const raft::Initial& initial);
+  void expect_replay(const AppliedState& applied, raft::Initial& initial);
   Result<raft::Initial> open_log(const raft::SnapshotMeta& snapshot);
   void make_snapshots(std::shared_ptr<wal::SnapshotFiles> files, uint64_t newest_bytes);
   void assemble(raft::Initial initial, std::unique_ptr<store::Store> store, raft::SnapshotMeta applied);
@@ -154,10 +154,17 @@ Result<> Node::Core::recover() {
 }
 
 // The log may lack the entry: a snapshot has replaced it, or it was committed by the disks of other members.
-void Node::Core::expect_replay(const AppliedState& applied, const raft::Initial& initial) {
+//
+// The log's own commit index is only that of its last write. An applied entry was committed too, so raft learns that
+// here. A leader with another history then stops this member, instead of overwriting the last copy of a write (core
+// M8).
+void Node::Core::expect_replay(const AppliedState& applied, raft::Initial& initial) {
   if (applied.index <= initial.snapshot.index) return;
   const auto entry = std::ranges::find(initial.entries, applied.index, &raft::Entry::index);
-  if (entry != initial.entries.end() && entry->term == applied.term) return replay_check->expect(applied);
+  if (entry != initial.entries.end() && entry->term == applied.term) {
+    initial.hard_state.commit = std::max(initial.hard_state.commit, applied.index);
+    return replay_check->expect(applied);
+  }
   logger.warn(
       "entry {} was applied before this start, but is not in the log: its write is lost unless another member has it",
       applied.index);

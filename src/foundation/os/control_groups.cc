@@ -80,6 +80,14 @@ std::optional<uint64_t> memory_limit_of_groups(const std::string& root) {
   return least;
 }
 
+std::optional<uint64_t> memory_throttle_of_groups(const std::string& root) {
+  GroupLimit least;
+  for (const std::string& directory : group_directories(root, "memory")) {
+    least = lower_limit(least, limit_of_file(directory + "memory.high"));
+  }
+  return least;
+}
+
 std::optional<uint64_t> core_limit_of_groups(const std::string& root) {
   GroupLimit least;
   for (const std::string& directory : group_directories(root, "cpu")) {

@@ -12,6 +12,9 @@ namespace witan::os {
 // In bytes.
 std::optional<uint64_t> memory_limit_of_groups(const std::string& root = "");
 
+// In bytes: memory.high, above which the kernel throttles the process instead of ending it.
+std::optional<uint64_t> memory_throttle_of_groups(const std::string& root = "");
+
 // The CPU quota in cores, rounded up so that the threads can use the whole quota. Weights and shares are no limit.
 std::optional<uint64_t> core_limit_of_groups(const std::string& root = "");
 

@@ -27,6 +27,16 @@ class MemoryTest : public ::testing::Test {
       (std::filesystem::temp_directory_path() / ("witan-memory-test-" + std::to_string(getpid()))).string();
 };
 
+TEST_F(MemoryTest, AThrottleIsALimitOfTheProcessButLowersNoDefault) {
+  write("/proc/meminfo", "MemTotal: 1000 kB\n");
+  write("/proc/self/cgroup", "0::/a\n");
+  write("/sys/fs/cgroup/a/memory.high", "2000000\n");
+  EXPECT_FALSE(process_memory_limit(root_));
+  write("/sys/fs/cgroup/memory.high", "5000\n");
+  EXPECT_EQ(process_memory_limit(root_).value_or(MemoryLimit()).bytes, 5000U);
+  EXPECT_EQ(usable_memory(root_), 1'024'000U);
+}
+
 TEST_F(MemoryTest, IsTheMachinesMemoryWithoutALimit) {
   EXPECT_EQ(usable_memory(root_), 0u) << "not known";
   write("/proc/meminfo", "MemTotal:       1000 kB\nMemFree: 5 kB\n");

@@ -106,17 +106,21 @@ Files Replayer::path_to(Target target) const {
   return coordinate_of(path.back().end, target) >= target.value ? path : Files();
 }
 
+Result<> Replayer::check_age(Target target) const {
+  if (!target.age_ms) return {};
+  return TRY(stamp_lead(target, {target.value + *target.age_ms})).check_age({target.value}, *target.age_ms);
+}
+
 // An age refers to the real time, but the target is found by stamps. If the stamps were an hour ahead, "ten minutes
 // ago" would select the state of 70 minutes ago. Two observations reveal such a lead:
-//  1. The newest stamp is ahead of the present time, which is the target plus its age.
+//  1. The newest stamp is ahead of the present time.
 //  2. A file was copied before the target time, but ends with a stamp after the target time.
 // The files of case 2 need not be the first files after the target, because a file shows no lead while the clock itself
 // is wrong. The search reads only the 1st, 2nd, 4th, 8th... file, because an archive can have 100,000 files.
-Result<> Replayer::check_age(Target target) const {
-  if (!target.age_ms || files_.empty()) return {};
-  const store::StampLead present =
-      store::StampLead().with(newest_of(files_).end.stamp, {target.value + *target.age_ms});
-  TRY(present.check_age({target.value}, *target.age_ms));
+Result<store::StampLead> Replayer::stamp_lead(Target target, WallTime now) const {
+  store::StampLead lead;
+  if (target.kind != Target::Kind::Time || files_.empty()) return lead;
+  lead = lead.with(newest_of(files_).end.stamp, now);
   Files later = files_;
   std::erase_if(later, [&](const FileName& file) {
     return file.kind != FileName::Kind::Entries || may_precede(file.end, target);
@@ -125,9 +129,9 @@ Result<> Replayer::check_age(Target target) const {
     const FileName& file = later[count - 1];
     const std::optional<WallTime> copied = TRY(copy_time_of(folder_, file));
     if (!copied || copied->ms > target.value) continue;
-    TRY(store::StampLead().with(file.end.stamp, *copied).check_age({target.value}, *target.age_ms));
+    lead = lead.with(file.end.stamp, *copied);
   }
-  return {};
+  return lead;
 }
 
 // Only the end of a file has a digest. So a first replay checks the whole last file and finds the index of the target,

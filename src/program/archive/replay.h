@@ -15,6 +15,7 @@
 #include <string_view>
 #include <utility>
 #include <vector>
+#include "core/store/stamp_lead.h"
 #include "core/store/store.h"
 #include "program/archive/catalog.h"
 
@@ -52,6 +53,9 @@ class Replayer {
   // Reads and replays all files, and adds all faults to damage(). Files that the retention deletes meanwhile are no
   // fault. Errors: Refused; Io; Unavailable, if the retention always deletes all files before they are read.
   Result<> verify();
+
+  // How far the stamps after a time were ahead of the clocks; no lead for other targets. Error: Unavailable.
+  Result<store::StampLead> stamp_lead(Target target, WallTime now) const;
 
   // Without the files that were found to be damaged.
   std::vector<Window> windows() const { return windows_of(files_); }

@@ -29,10 +29,15 @@ Result<> issue_own_certificates(config::Config& config) {
   if (config.tls.clients.files.certificate != cluster.path) return {};
   const os::Validity valid = TRY(os::validity_of_authority(cluster.file->signer()));
   if (const WallTime now = os::wall_time(); now < valid.begin || now > valid.end) {
-    return fail(Code::Invalid, fmt::format("the clock of this machine shows {}, but the authority in {} is valid from "
-                                           "{} to {}: correct the clock, or see `witan cluster rotate --help`",
-                                           wire::time_text(now), cluster.path, wire::time_text(valid.begin),
-                                           wire::time_text(valid.end)));
+    const bool has_successor = now > valid.end && cluster.file->authorities.size() > 1 && !cluster.file->newest_signs;
+    return fail(
+        Code::Invalid,
+        fmt::format("the clock of this machine shows {}, but the authority in {} is valid from "
+                    "{} to {}: correct the clock, or {}",
+                    wire::time_text(now), cluster.path, wire::time_text(valid.begin), wire::time_text(valid.end),
+                    has_successor
+                        ? "let the new authority sign: run `witan cluster rotate FILE switch`, and copy the file again"
+                        : "see `witan cluster rotate --help`"));
   }
   config.tls.clients.files.issue = [cluster, valid]() -> Result<std::string> {
     std::set<std::string> hosts(cluster.certificate_hosts.begin(), cluster.certificate_hosts.end());

@@ -44,7 +44,8 @@ Result<node::Backup> read_backup_file(const Restore& options, env::Disk& disk) {
                 "--to, --key-file and --history need a directory of `witan archive`; a file has one state");
   }
   cli::BackupContents contents = TRY(cli::read_backup(options.file, *file, nullptr));
-  return node::Backup{.store = std::move(contents.store), .checksum = std::move(contents.checksum)};
+  return node::Backup{
+      .store = std::move(contents.store), .checksum = std::move(contents.checksum), .cluster = contents.cluster};
 }
 
 struct RestoreSource {

@@ -9,6 +9,8 @@
 #include "program/archive/full_backup.h"
 #include "program/cli/cluster/progress.h"
 #include "program/cli/recovery/archive_reading.h"
+#include "program/cli/recovery/backup_source.h"
+#include "services/undo/changes.h"
 
 namespace witan::server {
 
@@ -67,6 +69,8 @@ Result<node::Backup> read_archive(const Restore& options, env::Disk& disk, Resto
   put_fixed64(backup.checksum, files.front().history + store.applied_index());
 
   std::vector<std::string> warnings = replayer.damage();
+  const int64_t lead_ms = TRY(cli::lead_behind(options.to, target, replayer));
+  if (lead_ms != 0) warnings.push_back(undo::ambiguous_time_warning(lead_ms));
   if (const auth::TablesPtr newest = options.to.is_empty() ? store.access() : newest_tables(replayer, files)) {
     std::ranges::copy(revived_credentials(*store.access(), *newest), std::back_inserter(warnings));
   } else {

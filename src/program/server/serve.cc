@@ -49,6 +49,7 @@
 #include "program/server/member_console.h"
 #include "program/server/member_links.h"
 #include "program/server/members_file.h"
+#include "program/server/memory_limit.h"
 #include "program/server/network_wait.h"
 #include "program/server/network_watcher.h"
 #include "program/server/node_options.h"
@@ -236,6 +237,7 @@ int MemberProcess::run(const BackupReader& read_backup) {
         "(--memory-quota)",
         options_.memory_quota >> 20);
   }
+  report_memory_limit(options_.memory_quota, metrics_, loop_, log_);
   if (const auto checked = check_existing_data(config_, disk_); !checked) return fail_with(checked.error());
   if (const auto opened = access_.open(config_, log_); !opened) return fail_with(opened.error());
   const Result<> tokens = config_.consul.options.acl.token_persistence ? tokens_.load() : Result<>();

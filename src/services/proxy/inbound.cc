@@ -90,6 +90,7 @@ void Inbound::listen() {
     return on_failure_({Code::Invalid, listener.error().message});
   }
   listener_ = std::move(*listener);
+  if (plan_.local.port == 0) return context_.log.info("answering health checks on {}", listener_->local().text());
   context_.log.info("taking the connections for {} on {}, and passing them to {}", context_.identity.service,
                     listener_->local().text(), plan_.local.text());
 }
@@ -111,6 +112,9 @@ void Inbound::admit(const std::string& source, std::unique_ptr<env::Connection> 
   const std::string remote = connection->peer().remote;
   if (const std::string denial = denial_of(source); !denial.empty()) {
     return context_.complain(fmt::format("denied {} at {} by {}", source, remote, denial));
+  }
+  if (plan_.local.port == 0) {
+    return context_.complain(fmt::format("refused {} at {}: {} has no port", source, remote, plan_.service));
   }
   const Limits limits = plan_.limits.or_else(service_defaults_).or_else(proxy_defaults_).or_else(kDefaultLimits);
   if (visits_.size() >= limits.max_inbound_connections) {

@@ -66,10 +66,11 @@ Result<Plan> read_plan(std::string_view json) {
   Plan plan{.service = proxy["DestinationServiceName"].text(),
             .local = local_address(proxy["LocalServiceAddress"], proxy["LocalServicePort"]),
             .limits = Limits::read(config)};
-  const auto port = static_cast<uint16_t>(setting_in(config, "bind_port"));
-  if (plan.local.port != 0) {
-    plan.listen = {config["bind_address"].is_text() ? config["bind_address"].text() : "0.0.0.0",
-                   port != 0 ? port : in["Port"].number<uint16_t>()};
+  const auto bound = static_cast<uint16_t>(setting_in(config, "bind_port"));
+  const uint16_t port = bound != 0 ? bound : in["Port"].number<uint16_t>();
+  // The proxy of a service without a port listens too, because the health check of a sidecar connects to its port.
+  if (plan.local.port != 0 || port != 0) {
+    plan.listen = {config["bind_address"].is_text() ? config["bind_address"].text() : "0.0.0.0", port};
   }
   for (const wire::Json one : proxy["Upstreams"].items()) {
     UpstreamPlan upstream{one["DestinationName"].text(), one["DestinationType"].text() == "prepared_query",

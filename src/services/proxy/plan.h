@@ -37,8 +37,8 @@ struct Limits {
 
 struct Plan {
   std::string service;                 // the proxy has the identity of this service
-  std::optional<env::Address> listen;  // for other proxies; none: the service takes no connections
-  env::Address local;                  // of the service
+  std::optional<env::Address> listen;  // for other proxies; none: the proxy has no port
+  env::Address local;                  // of the service; the port 0: the service takes no connections
   Limits limits;
   std::vector<UpstreamPlan> upstreams;
 };

@@ -126,7 +126,12 @@ void Proxy::drop_leaf() {
 
 void Proxy::open_ports() {
   if (!plan_->listen) inbound_.reset();
-  if (plan_->listen && !inbound_) inbound_.emplace(context_, failure_handler(false));
+  if (plan_->listen && !inbound_) {
+    // A port that serves only the health check is not worth the connections to the upstreams.
+    inbound_.emplace(context_, [this, fails = failure_handler(false)](const Error& error) mutable {
+      plan_->local.port == 0 ? context_.complain(error.message) : fails(error);
+    });
+  }
   if (inbound_) inbound_->set_plan(*plan_);
   update_upstreams();
 }

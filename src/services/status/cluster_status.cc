@@ -21,6 +21,8 @@ namespace {
 
 // A larger difference has a visible effect on leases and time stamps.
 constexpr int64_t kClockTolerance_ms = 500;
+// Stamps lose their lead within twice its length, so a smaller lead has ended before anybody could act.
+constexpr int64_t kStampLeadTolerance_s = 60;
 // A few slow writes happen on every shared disk.
 constexpr double kSlowSyncsTolerated = 0.5;
 // Besides two snapshots, a member needs room for a few segments of its log.
@@ -398,6 +400,13 @@ std::vector<std::string> warnings_of(const ClusterStatus& cluster) {
       out.push_back(fmt::format("the disk of {} has only {} MiB free, and a member ends when its disk is full",
                                 name_of(member), *member.disk_free >> 20));
     }
+  }
+  if (const MemberStatus* leader = cluster.leader();
+      leader != nullptr && leader->stamps_ahead_s > kStampLeadTolerance_s) {
+    out.push_back(
+        fmt::format("new writes get times {} s in the future, because the clocks were set back: restore and undo to a "
+                    "revision, not to a time",
+                    leader->stamps_ahead_s));
   }
   // Clients pass a server with a foreign certificate, so that server hides no fault.
   for (const MemberStatus& server : cluster.refusing_at_name) {

@@ -109,7 +109,9 @@ struct MemberStatus {
   std::set<std::string> seeds_with_other_key = {};
   std::set<std::string> datacenters_with_other_primary = {};
   bool missing_at_seeds = false;
-  bool may_restore = false;  // as may_found, with the backup of --restore-from
+  bool may_restore = false;                          // as may_found, with the backup of --restore-from
+  int64_t stamps_ahead_s = 0;                        // only on the leader: of new writes, to the clocks
+  std::optional<int64_t> process_memory_limit = {};  // bytes; see os::process_memory_limit()
 
   bool votes() const { return listed && !learner; }
   bool answers() const { return error.empty(); }

@@ -194,6 +194,8 @@ void read_metrics(const MetricsAnswer& answer, MemberStatus& status) {
   status.durable = whole_metric(answer.text, "witan_disk_durable_index");
   status.disk_free = whole_metric(answer.text, "witan_disk_free_bytes");
   status.backup_age_s = whole_metric(answer.text, "witan_backup_age_seconds");
+  status.stamps_ahead_s = whole_metric(answer.text, "witan_timestamps_ahead_seconds").value_or(0);
+  status.process_memory_limit = whole_metric(answer.text, "witan_process_memory_limit_bytes");
   status.stalled_followers = stalled_followers(answer.text);
   if (const auto known = metric(answer.text, "witan_backup_known")) status.backup_known = *known == 1;
   status.links = links_in(answer.text);

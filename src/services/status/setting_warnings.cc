@@ -45,6 +45,14 @@ void add_setting_warnings(const ClusterStatus& cluster, std::vector<std::string>
                     "--restore-from and --restore-founders",
                     fmt::join(names, ", ")));
   }
+  for (const MemberStatus* member : answering_members(cluster)) {
+    const std::optional<int64_t> limit = member->process_memory_limit;
+    if (!limit || fits_into(member->quota, *limit)) continue;
+    out.push_back(
+        fmt::format("the process of {} may use only {} MiB, which its data can outgrow: raise that limit, or set "
+                    "--memory-quota to at most {}MiB on all members",
+                    name_of(*member), *limit >> 20, *limit >> 21));
+  }
   std::set<std::string> datacenters;
   for (const MemberStatus& member : cluster.members)
     datacenters.insert(member.datacenters_with_other_primary.begin(), member.datacenters_with_other_primary.end());

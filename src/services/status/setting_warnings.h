@@ -8,6 +8,9 @@
 
 namespace witan::health {
 
+// The quota may take half of a limit of memory, as the default quota does. The quota 0 has no bound.
+inline bool fits_into(int64_t quota, int64_t limit) { return quota > 0 && quota <= limit / 2; }
+
 // The names of the answering members for which `finding` is true.
 std::vector<std::string> names_with(const ClusterStatus& cluster, bool MemberStatus::* finding);
 

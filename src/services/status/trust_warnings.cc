@@ -106,8 +106,9 @@ void add_rotation_warnings(const ClusterStatus& cluster, std::vector<std::string
   if (files.empty()) return;
   // A member that is two steps behind shares no CA with the operator's context, and so reports nothing.
   if (!rejecting.empty()) {
-    out.push_back(fmt::format("TLS fails only with {}; if a step of a rotation is missing there, {}",
-                              fmt::join(rejecting, ", "), kCopyClusterFile));
+    out.push_back(
+        fmt::format("TLS fails only with {}; check the clock there, and if a step of a rotation is missing there, {}",
+                    fmt::join(rejecting, ", "), kCopyClusterFile));
   }
   if (files.size() > 1) return add_missed_steps(files, out);
   if (const Trust& trust = files.begin()->first; trust.has_two()) out.push_back(due_step_text(trust, unknown));

@@ -69,7 +69,20 @@ Result<Location> locate(const store::Past& past, const Moment& moment, WallTime 
   }
   if (!found) return before_history(past);
   TRY(check_in_history(past, *found));
-  return Location{*found, past.time_of(*found).ms, past.revision(), past.backups().history, past.memory()};
+  Location location{*found, past.time_of(*found).ms, past.revision(), past.backups().history, past.memory()};
+  if (moment.time_ms) location.stamp_lead_ms = lead_behind_time(past.stamp_lead(now), {*moment.time_ms}, now);
+  return location;
+}
+
+int64_t lead_behind_time(const store::StampLead& lead, WallTime time, WallTime now) {
+  return time < lead.until && time <= now ? lead.ms : 0;
+}
+
+std::string ambiguous_time_warning(int64_t stamp_lead_ms) {
+  return fmt::format(
+      "the times of writes were up to {} s ahead of the clock, so this time may select an older state than you mean: "
+      "check the revision with `witan history`",
+      stamp_lead_ms / 1000);
 }
 
 // The history is ordered by revision, so the changes of other prefixes must be examined, too. They count towards the

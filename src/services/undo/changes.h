@@ -20,6 +20,12 @@ Result<> check_in_history(const store::Past& past, Revision revision);
 // Error: OutOfRange, also for an age that a step of the clock has made ambiguous.
 Result<Location> locate(const store::Past& past, const Moment& moment, WallTime now);
 
+// A time may be one that a clock showed, or a stamp that `witan history` lists. While stamps are ahead, the two select
+// different states, and only the user knows which is meant. So a time is not refused like an age, but gets a warning.
+// Returns Location::stamp_lead_ms. A time after `now` can only be a stamp.
+int64_t lead_behind_time(const store::StampLead& lead, WallTime time, WallTime now);
+std::string ambiguous_time_warning(int64_t stamp_lead_ms);
+
 // Errors of both: denied(); OutOfRange.
 Result<ChangesPage> list_changes(const store::Past& past, const ChangesRequest& request);
 

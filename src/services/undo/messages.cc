@@ -25,6 +25,7 @@ struct HistoryFormat : MessageFormat {
     v.field(3, m.current);
     v.field(4, m.history);
     v.field(5, m.memory);
+    v.field(6, m.stamp_lead_ms);
   }
   static void fields(auto& v, Is<ChangesRequest> auto& m) {
     v.field(1, m.prefix);

@@ -34,6 +34,8 @@ struct Location {
   // Earlier releases do not send these two.
   std::optional<uint64_t> history{};  // see store::BackupRecord
   int64_t memory = 0;                 // of the present data, in bytes
+  // Not 0 if a time was given, and stamps after that time were so far ahead of the clock. See ambiguous_time_warning().
+  int64_t stamp_lead_ms = 0;
 };
 
 // ---- Changes

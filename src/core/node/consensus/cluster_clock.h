@@ -35,6 +35,8 @@ class ClusterClock {
   WallTime stamp(Instant now, WallTime own);
   // Returns the same time as stamp(), without recording it as a stamp.
   WallTime time(Instant now, WallTime own) const;
+  // How far that time is ahead of the clocks, which have been set back. Only a leader knows enough clocks.
+  int64_t stamps_ahead_ms(Instant now, WallTime own) const { return time(now, own).ms - agreed(now, own).ms; }
   ClockReport report(Instant now, WallTime own) const;
 
  private:

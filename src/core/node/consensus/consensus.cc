@@ -171,9 +171,15 @@ void Consensus::measure(env::MetricPage& page) const {
       "witan_follower_wait_seconds", Gauge,
       "On the leader: the time for which entries have waited without an acknowledgement of a member."};
   constexpr env::Metric kSpare{"witan_member_is_spare", Gauge, "1 while this member waits to replace a voter."};
+  constexpr env::Metric kStampsAhead{
+      "witan_timestamps_ahead_seconds", Gauge,
+      "On the leader: how far the times of new writes are ahead of the members' clocks."};
   const auto in_seconds = [](Duration span) { return std::chrono::duration<double>(span).count(); };
   if (seeds_) seeds_->measure(page);
   progress_.measure(page);
+  if (driver_.is_leader()) {
+    page.add(kStampsAhead, static_cast<double>(clock_.stamps_ahead_ms(loop_.now(), loop_.wall())) / 1000);
+  }
   page.add(kDiskWait, in_seconds(log_.busy_for()));
   page.add(kDurable, static_cast<double>(driver_.raft().durable_index().value));
   for (const MemberInfo& member : list_members(configuration())) {

@@ -139,6 +139,7 @@ Result<> Arrival::found() {
     return initialize_directory(founder, context_, identity);
   }
   backup_->lineage = {.begun = now, .restored = now, .source = restore_source()};
+  if (backup_->cluster != 0) backup_->lineage.recovered_from = {backup_->cluster};
   lock_.reset();  // the restore takes the lock itself
   TRY(create_member_from_backup(founder, context_, std::move(*backup_)));
   return {};

@@ -17,11 +17,11 @@ struct Lineage {
   static constexpr uint64_t kUnknownSource = 1;
 
   WallTime begun{};  // the founding, restore or recovery; 0: not recorded, because an earlier release made the cluster
-  // The last restore in the cluster's past; 0: none. restored <= begun. A backup does not name its cluster, and may
-  // be older than the cluster that was lost. So a restore replaces all clusters that began before this time.
+  // The last restore in the cluster's past; 0: none. restored <= begun. A backup may not name its cluster, or may
+  // be older than the cluster that was lost. So a restore also replaces all clusters that began before this time.
   WallTime restored{};
   uint64_t source = 0;                     // a hash of the setting --restore-from at that restore
-  std::vector<uint64_t> recovered_from{};  // the ids that recoveries have replaced, the oldest first
+  std::vector<uint64_t> recovered_from{};  // the cluster of the backup, then those that recoveries have replaced
 
   friend bool operator==(const Lineage&, const Lineage&) = default;
 };

@@ -27,6 +27,12 @@ bool is_full_backup_since(const archive::FileName& file, archive::Target target)
 
 }  // namespace
 
+Result<int64_t> lead_behind(const undo::Moment& moment, archive::Target target, const archive::Replayer& replayer) {
+  if (!moment.time_ms) return 0;
+  const WallTime now = os::Loop("clock").wall();
+  return undo::lead_behind_time(TRY(replayer.stamp_lead(target, now)), {*moment.time_ms}, now);
+}
+
 Result<BackupSource> BackupSource::open(const BackupFlags& flags, Progress& progress) {
   auto disk = TRY(disk_of(flags.path));
   BackupSource source(flags.path, std::move(disk), progress);
@@ -45,8 +51,11 @@ Result<BackupSource> BackupSource::open(const BackupFlags& flags, Progress& prog
 Result<BackupState> BackupSource::restore(const undo::Moment& moment) const {
   if (folder_) {
     archive::Replayer replayer(*folder_, files_, progress_.callback());
-    auto state = TRY(replayer.restore(target_of(moment, files_)));
-    return locate_in_backup(std::move(state), {});
+    const archive::Target target = target_of(moment, files_);
+    auto restored = TRY(replayer.restore(target));
+    BackupState state = TRY(locate_in_backup(std::move(restored), {}));
+    state.location.stamp_lead_ms = TRY(lead_behind(moment, target, replayer));
+    return state;
   }
   const auto file = TRY(disk_->open(path_, env::OpenMode::Read));
   BackupContents contents = TRY(read_backup(path_, *file, &progress_));

@@ -19,6 +19,9 @@ struct BackupState {
   undo::Location location;  // of the requested moment in the history of `store`
 };
 
+// Returns undo::Location::stamp_lead_ms for a moment in an archive. `target` is that of the moment.
+Result<int64_t> lead_behind(const undo::Moment& moment, archive::Target target, const archive::Replayer& replayer);
+
 // Each call reads the files again, and needs the memory of one state.
 class BackupSource {
  public:

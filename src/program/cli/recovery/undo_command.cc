@@ -140,6 +140,7 @@ class UndoRun {
     if (target.revision.value == 1 && (moment.time_ms || moment.ago_ms)) {
       return fail(Code::OutOfRange, "this moment is before the first write; `witan history` lists the times");
     }
+    if (target.stamp_lead_ms != 0) print_error("witan: warning: " + undo::ambiguous_time_warning(target.stamp_lead_ms));
     request_.prefix = arguments_.text("PREFIX");
     if (arguments_.has("--single")) request_.keys = {request_.prefix};
     request_.to = target.revision;

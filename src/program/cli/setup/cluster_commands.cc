@@ -183,8 +183,11 @@ Result<> rotate_secrets(ClusterFile& file, const std::string& step) {
 }
 
 // All that must happen after `step`, in order. `path` is quoted for a shell.
-Notes tasks_after(std::string_view step, const std::string& path) {
-  Notes tasks = {"copy the file to each member, and restart one after the other"};
+// No member starts while an expired authority signs, so `switch` must then follow `add` without a restart.
+Notes tasks_after(std::string_view step, const std::string& path, bool has_expired_signer) {
+  const bool switches_at_once = step == "add" && has_expired_signer;
+  Notes tasks = {switches_at_once ? "restart no member yet, because the old authority has expired and still signs"
+                                  : "copy the file to each member, and restart one after the other"};
   if (step == "switch") {
     tasks.push_back(fmt::format(
         "run `witan cluster context {}` wherever else the operator's context is used, also for an archiver", path));
@@ -201,6 +204,8 @@ Notes tasks_after(std::string_view step, const std::string& path) {
     tasks.emplace_back("check that `witan status` no longer warns of the rotation");
     tasks.emplace_back(
         "if the old file was stolen, renew all passwords and tokens, as with `witan grant NAME --renew`");
+  } else if (switches_at_once) {
+    tasks.push_back(fmt::format("run `witan cluster rotate {} switch`", path));
   } else {
     tasks.push_back(fmt::format("when `witan status` names it as the next step, run `witan cluster rotate {} {}`", path,
                                 step == "add" ? "switch" : "drop"));
@@ -213,13 +218,14 @@ Result<SetupReport> rotate_cluster(const os::Contexts& contexts, const Arguments
   const std::string step = arguments.text("STEP");
   ClusterFile file = TRY(config::read_cluster_file(path));
   TRY(rotate_secrets(file, step));
+  const bool has_expired_signer = TRY(os::validity_of_authority(file.signer())).end < os::wall_time();
   const std::string bytes = TRY(config::format_cluster_file(file));
   TRY(os::replace_file(path, bytes, 0600));
   // The step is taken now, so a context that cannot follow must not make the step look failed.
   const bool has_context = std::ranges::count(contexts.names(), file.name) > 0;
   const Result<Notes> notes = has_context ? write_operator_context(contexts, file.name, file) : Notes();
   const bool context_changed = has_context && notes.has_value();
-  Notes tasks = tasks_after(step, shell_word(path));
+  Notes tasks = tasks_after(step, shell_word(path), has_expired_signer);
   if (!notes) {
     tasks.insert(tasks.begin(), fmt::format("run `witan cluster context {}`, because your context is unchanged: {}",
                                             shell_word(path), notes.error().message));

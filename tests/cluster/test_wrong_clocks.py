@@ -1,0 +1,88 @@
+"""Clocks that were wrong cost nothing, or are named."""
+
+import contextlib
+import datetime
+import json
+import shutil
+
+import pytest
+
+import machine_faults
+from recommended import READY
+from waiting import eventually
+
+DAY_S = 86_400
+
+
+@pytest.fixture(scope="module", name="clock_ahead")
+def clock_ahead_fixture(tmp_path_factory):
+    library = machine_faults.library_in(tmp_path_factory.mktemp("faults"))
+
+    @contextlib.contextmanager
+    def clock_ahead(machine, seconds):
+        """Holds for the programs that start within the block."""
+        usual = machine.variables
+        machine.variables = usual | {"LD_PRELOAD": library, "CLOCK_AHEAD": str(seconds)}
+        yield
+        machine.variables = usual
+
+    return clock_ahead
+
+
+def test_status_undo_and_restore_warn_of_timestamps_in_the_future(make_recommended, clock_ahead):
+    cluster = make_recommended(1)
+    (member,), operator = cluster.members, cluster.operator
+
+    def texts():
+        moment = datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+        operator.witan("put", "/shop/order", moment)
+        operator.witan("archive", "archive", "--once")
+        lines = ("status", f"undo /shop/ --to {moment}", f"undo /shop/ --from archive --to {moment}",
+                 f"restore archive --dry-run --to {moment}")
+        return [operator.run(f"witan {line}") for line in lines]
+
+    operator.witan("put", "/shop/first", "1")
+    operator.witan("archive", "archive", "--once")
+    assert not any("clock" in text for text in texts())
+    with clock_ahead(member, DAY_S):
+        member.restart()
+    operator.retry("witan put /other 1")
+    member.restart()
+    status, *others = texts()
+    assert "in the future, because the clocks were set back" in status
+    assert all("this time may select an older state" in text for text in others), others
+
+
+@pytest.mark.long
+def test_cluster_that_began_with_a_clock_ahead_yields_to_its_restored_backup(make_recommended, clock_ahead):
+    cluster = make_recommended(1)
+    (old,), operator = cluster.members, cluster.operator
+    old.wipe()
+    with clock_ahead(old, DAY_S):
+        old.serve()
+        old.logs(READY)
+    old.restart()
+    operator.retry("witan backup backup.db")
+    old.kill()
+    (new,) = cluster.add_members("n2")
+    shutil.copy(operator.folder / "backup.db", new.folder)
+    new.serve("--restore-from backup.db --restore-founders n2 --hold-writes 1s")
+    new.logs(READY)
+    restored = json.loads(operator.witan("status", "--json", code=None))["cluster_id"]
+    old.serve("--may-found false")
+    eventually(lambda: restored in operator.metrics(old, "/readyz").body.decode(), 30, ignoring=OSError)
+
+
+@pytest.mark.long
+def test_rotation_of_an_expired_authority_switches_before_the_restart(make_recommended, clock_ahead):
+    cluster = make_recommended(1)
+    (member,), operator = cluster.members, cluster.operator
+    member.wipe()
+    with clock_ahead(operator, -3700 * DAY_S):
+        operator.run(f"rm -r cluster.secret .config && witan init cluster.secret --seeds {cluster.seed} --founders n1")
+    tasks = json.loads(operator.witan("cluster", "rotate", "cluster.secret", "add", "--json"))["next"]
+    assert "restart no member yet" in tasks[0] and tasks[-1] == "run `witan cluster rotate cluster.secret switch`"
+    member.serve()
+    assert member.process.wait(30) == 1 and "rotate FILE switch" in member.log()
+    operator.witan("cluster", "rotate", "cluster.secret", "switch")
+    cluster.start()
