@@ -109,6 +109,10 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "the disk of {{ $labels.instance }} finishes no write"}
+      - alert: WitanDirectoryLost
+        expr: witan_data_directory_lost{job=~"witan.*"} == 1
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} has lost its data directory: see witan status before you stop it"}
       - alert: WitanFollowerStalled
         expr: max by (job, member) (witan_follower_wait_seconds{job=~"witan.*"}) > 5
         for: 2m

@@ -207,6 +207,16 @@ tests:
             exp_annotations: {summary: "the disk of n1 finishes no write"}
   - interval: 1m
     input_series:
+      - series: 'witan_data_directory_lost{job="witan", instance="n1"}'
+        values: 1x30
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: WitanDirectoryLost
+        exp_alerts:
+          - exp_labels: {severity: critical, job: witan, instance: n1}
+            exp_annotations: {summary: "n1 has lost its data directory: see witan status before you stop it"}
+  - interval: 1m
+    input_series:
       - series: 'witan_follower_wait_seconds{job="witan", instance="n1", member="a1"}'
         values: 0+60x30
     alert_rule_test:

@@ -96,7 +96,8 @@ void check_status(std::shared_ptr<HealthCheck> work, Check check) {
 // Returns the error of a check that the member's judgement of its progress already decides (core G2). The other checks
 // ask the state, which does not answer while its apply is stuck.
 std::optional<std::string> known_error(Check check, const node::MemberProgress& progress) {
-  if (check == Check::Disk) return progress.disk_hangs ? std::optional<std::string>(health::kDiskHangs) : std::nullopt;
+  if (check == Check::Disk)
+    return progress.disk_hangs ? std::optional(health::errors_of(progress).front()) : std::nullopt;
   const bool fails =
       progress.stall == node::Stall::Apply || (check == Check::QuorumRead && progress.stall != node::Stall::None);
   if (!fails) return std::nullopt;

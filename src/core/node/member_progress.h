@@ -42,7 +42,8 @@ inline const StallText& text_of(Stall stall) { return kStallTexts.at(static_cast
 
 struct MemberProgress {
   Stall stall = Stall::None;
-  bool disk_hangs = false;  // also while the member still serves
+  bool disk_hangs = false;          // also while the member still serves
+  bool has_lost_directory = false;  // for good (core G5); implies disk_hangs
   // An *episode* is a time without interruption in which serves() is false.
   Instant episode_began{};
   Duration patience{};  // for which work may wait during an episode

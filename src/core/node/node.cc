@@ -462,6 +462,7 @@ Result<> Node::start() {
   core_->environment.state_loop.post([state = core_->state.get()] { state->start(); });
   core_->consensus->when_removed([core = core_.get()] { core->on_removed(); });
   core_->consensus->start();
+  if (core_->options.directory_check > Duration::zero()) core_->log->watch_for_loss(core_->options.directory_check);
   core_->consensus->publish(core_->own_record(), [core = core_.get()] {
     core->is_published = true;
     if (!core->ready) return;

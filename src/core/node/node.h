@@ -38,6 +38,7 @@ struct Options {
   std::set<std::string> seeds;     // "host:port" of the peer ports that know where the members are (core M1f)
   bool has_cluster_file = false;   // as in MemberRecord
   bool leaves_when_slow = true;    // core M14
+  Duration directory_check{};      // the interval at which an idle member checks its directory (core G5); 0: never
   uint64_t cleared_copy_mark = 0;  // core M19
   uint64_t ignored_successor = 0;  // core M20
 

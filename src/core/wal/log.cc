@@ -131,6 +131,11 @@ Result<> Log::append(std::span<const Batch> batches) {
   return {};
 }
 
+bool Log::is_in_place() {
+  if (state_.current == nullptr || state_.segments.empty()) return true;  // after an error
+  return state_.current->is_at(path_of(segment_name(state_.segments.back().sequence)));
+}
+
 Result<> Log::append_record(size_t total) {
   if (state_.segments.back().used + total > state_.segments.back().size) {
     TRY(rotate(total));

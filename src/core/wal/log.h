@@ -67,6 +67,9 @@ class Log {
   // other entry are deleted from disk. An index beyond the last entry restarts the log after that index.
   Result<> compact(raft::Index index);
 
+  // False if the newest segment was deleted, moved or replaced, so that the next start would miss what is written.
+  bool is_in_place();
+
   raft::Index first_index() const { return state_.index.first(); }  // last_index() + 1 if there are no entries
   raft::Index last_index() const { return state_.index.last(); }
   const raft::HardState& hard_state() const { return state_.hard_state; }

@@ -30,6 +30,9 @@ class File {
   virtual Result<> allocate(uint64_t size) = 0;
   virtual Result<> truncate(uint64_t size) = 0;
   virtual Result<uint64_t> size() = 0;
+  // False only if `path` is known to lead to no file or to another one. An open file still takes writes after its
+  // deletion, but no later process finds them.
+  virtual bool is_at(const std::string& /*path*/) { return true; }
 };
 
 // Returns fewer bytes at the end of the file.

@@ -124,6 +124,13 @@ class PosixFile final : public env::File {
     return static_cast<uint64_t>(status.st_size);
   }
 
+  bool is_at(const std::string& path) override {
+    struct stat named{};
+    struct stat open{};
+    if (::stat(path.c_str(), &named) != 0) return errno != ENOENT && errno != ENOTDIR;
+    return ::fstat(descriptor_.get(), &open) != 0 || (named.st_dev == open.st_dev && named.st_ino == open.st_ino);
+  }
+
  private:
   std::unexpected<Error> failed_at(std::string_view doing, uint64_t offset, int error) const {
     return fail(code_of(error), fmt::format("cannot {} {} at offset {}: {}{}", doing, path_, offset,

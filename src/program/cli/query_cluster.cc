@@ -78,6 +78,7 @@ Answer decode_reply(const env::Address& address, const ServerReply& reply) {
   Answer out;
   MemberStatus& status = out.status;
   status.address = address.text();
+  status.remote = reply.remote;
   out.is_refused = reply.is_refused;
   if (reply.answers.empty() || !reply.answers[kStatus].closed) {
     status.error = reply.error;

@@ -81,6 +81,7 @@ node::Options node_options(const config::Config& config) {
   out.has_cluster_file = config.cluster.file.has_value();
   out.cleared_copy_mark = config.cluster.cleared_copy_mark;
   out.ignored_successor = config.cluster.ignored_successor;
+  out.directory_check = seconds(1);
   out.leaves_when_slow = config.slow_leader_handover;
   if (!config.cluster.file) out.token = config.initial_cluster_token;
   out.max_feature_level = config.max_feature_level;

@@ -34,6 +34,8 @@ std::string hex(uint64_t id) { return fmt::format("{:x}", id); }
 
 bool disk_hangs(const MemberStatus& member) { return std::ranges::count(member.errors, kDiskHangs) > 0; }
 
+bool has_lost_directory(const MemberStatus& member) { return std::ranges::count(member.errors, kDirectoryLost) > 0; }
+
 bool is_stall(std::string_view error) { return error.starts_with(kThisMember) && error.contains(kNoProgress); }
 
 // The voters that answer and store their entries.
@@ -127,7 +129,10 @@ void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>&
     }
     // Reports only the first symptom that applies. It is no fault that a learner rejects a linearizable read.
     const auto stall = std::ranges::find_if(member.errors, is_stall);
-    if (disk_hangs(member)) {
+    if (has_lost_directory(member)) {
+      out.push_back(
+          fmt::format("the data directory of {} was deleted or replaced, so the member stores nothing", name));
+    } else if (disk_hangs(member)) {
       out.push_back(fmt::format("the disk of {} hangs, so the member does not count towards the quorum", name));
     } else if (stall != member.errors.end()) {
       out.push_back(name + stall->substr(kThisMember.size()));
@@ -146,7 +151,7 @@ void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>&
     if (member.authority_left_s.value_or(0) < 0) out.push_back(fmt::format("the CA of {} has expired", name));
     for (const std::string& error : member.errors) {
       // These errors have their own sentences above.
-      if (error != "etcdserver: no leader" && error != kDiskHangs && !is_stall(error))
+      if (error != "etcdserver: no leader" && error != kDiskHangs && error != kDirectoryLost && !is_stall(error))
         errors.insert(error_text(cluster, error));
     }
   }
@@ -254,6 +259,20 @@ void add_datacenter_warnings(const ClusterStatus& cluster, std::vector<std::stri
       fmt::format("the replication from the primary datacenter fails, so changes of tokens and intentions do not "
                   "arrive; the log of {} has the reason",
                   name_of(*leader)));
+}
+
+// While the other voters are no quorum, only the memory of the running members is sure to have all acknowledged writes.
+std::string advice_for_lost_directories(const ClusterStatus& cluster) {
+  if (missing_voters(cluster) <= 0) {
+    return "stop each member that has lost its directory, and replace it; see "
+           "docs/operate/operations.md#replace-a-disk-or-a-machine";
+  }
+  const MemberStatus* const newest = std::ranges::max(answering_members(cluster), {}, &MemberStatus::applied);
+  return fmt::format(
+      "stop no member, because their memory may be the last copy. Save that of {} with `witan backup FILE "
+      "--without-quorum --endpoints {}`, and add --context NAME if you use a context; see "
+      "docs/operate/operations.md#lose-a-data-directory",
+      name_of(*newest), newest->remote.empty() ? newest->address : newest->remote);
 }
 
 std::string_view word_for(Condition condition) {
@@ -429,7 +448,9 @@ std::vector<std::string> advice_for(const ClusterStatus& cluster) {
         "decide which cluster stays, and stop the servers of the other one; see "
         "docs/operate/copies.md#two-clusters-at-one-name");
   }
-  if (stalls_stop_writes(cluster)) {
+  if (has_error(cluster, kDirectoryLost)) {
+    out.push_back(advice_for_lost_directories(cluster));
+  } else if (stalls_stop_writes(cluster)) {
     out.emplace_back(
         "repair the disks, or start the members that are down; stop no member, because no quorum stores writes");
   } else if (!cluster.serves_reads() && cluster.voters() > 0 && missing_voters(cluster) > 0) {

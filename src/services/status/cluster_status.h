@@ -23,6 +23,8 @@ namespace witan::health {
 
 // A member reports this text in MemberStatus::errors while its log accepts no writes.
 inline constexpr std::string_view kDiskHangs = "the disk of the log hangs";
+// Precedes kDiskHangs if the cause is a lost directory (core G5).
+inline constexpr std::string_view kDirectoryLost = "the data directory was deleted or replaced";
 // A part of an error of a member that accepts no writes of clients yet.
 inline constexpr std::string_view kWritesHeld = "writes are held after a restore";
 // A gRPC header with any value. A learner serves MemberList and Authenticate if the call has this header.
@@ -112,6 +114,7 @@ struct MemberStatus {
   bool may_restore = false;                          // as may_found, with the backup of --restore-from
   int64_t stamps_ahead_s = 0;                        // only on the leader: of new writes, to the clocks
   std::optional<int64_t> process_memory_limit = {};  // bytes; see os::process_memory_limit()
+  std::string remote = {};  // the IP address and port that answered, because `address` may be the name of all members
 
   bool votes() const { return listed && !learner; }
   bool answers() const { return error.empty(); }

@@ -22,6 +22,7 @@ inline std::string stall_error(node::Stall stall) {
 inline std::vector<std::string> errors_of(const node::MemberProgress& progress) {
   using enum node::Stall;
   std::vector<std::string> errors;
+  if (progress.has_lost_directory) errors.emplace_back(kDirectoryLost);
   if (progress.disk_hangs) errors.emplace_back(kDiskHangs);
   if (progress.stall != None && progress.stall != NoLeader && progress.stall != Disk) {
     errors.push_back(stall_error(progress.stall));

@@ -206,6 +206,12 @@ void Consensus::applied(raft::Index index, WallTime stamp) {
   driver_.feed(raft::Applied{index});
 }
 
+void Consensus::unless_directory_is_lost(Task task) {
+  log_.check_for_loss([this, task = std::move(task)]() mutable {
+    if (!log_.is_lost()) task();
+  });
+}
+
 void Consensus::compact(raft::Index index) {
   if (const auto needed = snapshots_.needed_after(loop_.now())) index = std::min(index, *needed);
   driver_.feed(raft::Compact{index});
@@ -291,7 +297,7 @@ void Consensus::on_unreachable(MemberId to) {
 std::unique_ptr<peer::SnapshotSink> Consensus::on_snapshot(MemberId from, raft::Term term, raft::SnapshotMeta meta,
                                                            uint64_t size) {
   // Checked before the snapshot is stored, because a restart would load it (core M8, M10).
-  if (meta.term > term || !driver_.raft().is_plausible(term)) return nullptr;
+  if (meta.term > term || !driver_.raft().is_plausible(term) || log_.is_lost()) return nullptr;
   if (driver_.raft().contradicts(meta)) {
     snapshot_received(from, term, std::move(meta));  // stops this member if the sender is its leader
     return nullptr;

@@ -144,6 +144,7 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
   }
   void applied(raft::Index index, WallTime stamp) override;
   void confirm_progress() override { progress_.on_confirmed(); }
+  void unless_directory_is_lost(Task task) override;
   void when_durable(raft::Index index, Task done) override { driver_.when_durable(index, std::move(done)); }
   void read_log(raft::Index from, raft::Index to, size_t max_bytes,
                 Function<void(std::vector<raft::Entry>)> done) override {

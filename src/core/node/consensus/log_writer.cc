@@ -27,11 +27,13 @@ void LogWriter::write(raft::Persist persist) {
 void LogWriter::start() {
   if (queued_.empty() || failed_once_) return;
   busy_since_ = loop_.now();
+  if (is_lost_) return;
   struct Work {
     std::vector<raft::Persist> persists;
     Result<> result;
     uint64_t bytes = 0;
     bool uses_disk = false;
+    bool is_lost = false;
   };
   auto work = std::make_shared<Work>();
   work->persists = std::exchange(queued_, {});
@@ -50,8 +52,11 @@ void LogWriter::start() {
         }
         work->result = log->append(batches);
         work->bytes = log->bytes();
+        work->is_lost = work->uses_disk && !log->is_in_place();
       },
       [this, work, begun = *busy_since_] {
+        is_lost_ = is_lost_ || work->is_lost;
+        if (is_lost_) return;
         // Persists that only hold replies are frequent at a far member (core M3), and would hide a slow disk.
         if (work->uses_disk) count_write(begun);
         busy_since_.reset();
@@ -95,9 +100,31 @@ void LogWriter::read(raft::Index from, raft::Index to, size_t max_bytes,
 
 void LogWriter::compact(raft::Index index) {
   auto result = std::make_shared<Result<>>();
-  worker_.run([log = log_.get(), result, index] { *result = log->compact(index); },
-              [this, result] {
-                if (!*result) fail_with(std::move(result->error()));
+  // The names of a lost log may be those of other files.
+  worker_.run(
+      [log = log_.get(), result, index] {
+        if (log->is_in_place()) *result = log->compact(index);
+      },
+      [this, result] {
+        if (!*result) fail_with(std::move(result->error()));
+      });
+}
+
+void LogWriter::watch_for_loss(Duration interval) {
+  is_watching_ = true;
+  watch_timer_.start(interval, [this, interval] {
+    check_for_loss([this, interval] {
+      if (is_watching_ && !is_lost_) watch_for_loss(interval);
+    });
+  });
+}
+
+void LogWriter::check_for_loss(Task done) {
+  auto is_in_place = std::make_shared<bool>();
+  worker_.run([log = log_.get(), is_in_place] { *is_in_place = log->is_in_place(); },
+              [this, is_in_place, done = std::move(done)]() mutable {
+                if (!*is_in_place) is_lost_ = true;
+                done();
               });
 }
 
@@ -106,7 +133,10 @@ void LogWriter::measure(env::MetricPage& page) const {
                                 "Time to write and sync a batch of the log."};
   constexpr env::Metric kSlowShare{"witan_disk_slow_sync_ratio", env::MetricKind::Gauge,
                                    "The share of the last 32 writes of the log that took more than 50 ms."};
+  constexpr env::Metric kLost{"witan_data_directory_lost", env::MetricKind::Gauge,
+                              "1 if the log of this member was deleted or replaced since its start."};
   page.add(kWrites, writes_);
+  page.add(kLost, is_lost_ ? 1 : 0);
   const size_t slow = loop_.now() - last_write_ > kRecentWrites ? 0 : recent_.count();
   page.add(kSlowShare, static_cast<double>(slow) / static_cast<double>(recent_.size()));
 }
@@ -114,6 +144,8 @@ void LogWriter::measure(env::MetricPage& page) const {
 // Earlier persists are in the write in progress or in the next one. Later writes are not awaited, because a follower of
 // a busy leader always has one.
 void LogWriter::drain(Task done) {
+  is_watching_ = false;
+  watch_timer_.cancel();
   worker_.run([] {},
               [this, done = std::move(done)]() mutable {
                 if (!busy_since_) return done();

@@ -1,5 +1,9 @@
 // LogWriter: writes raft's Persist outputs to the log on its own worker. One write with one sync is in progress at a
 // time; outputs that arrive in the meantime share the next one (group commit).
+//
+// A log whose files were deleted or replaced is *lost* (core G5). No write completes from then on, as with a hanging
+// disk, so the member acknowledges no entry and grants no vote. It does not end, because its memory may be the last
+// copy.
 #pragma once
 
 #include <bitset>
@@ -13,6 +17,7 @@
 #include "foundation/base/time.h"
 #include "foundation/env/loop.h"
 #include "foundation/env/metrics.h"
+#include "foundation/env/timer.h"
 
 namespace witan::node {
 
@@ -40,6 +45,11 @@ class LogWriter {
   void compact(raft::Index index);
   // Runs `done` when all earlier calls are completed.
   void drain(Task done);
+  // Each write notices the loss of the log. This adds a check at each `interval`, for an idle member, until drain().
+  void watch_for_loss(Duration interval);
+  // Updates is_lost(), and then runs `done`.
+  void check_for_loss(Task done);
+  bool is_lost() const { return is_lost_; }
   // Start of the write in progress; nullopt: there is none. Used to detect a disk that stalls.
   std::optional<Instant> busy_since() const { return busy_since_; }
   Duration busy_for() const { return busy_since_ ? loop_.now() - *busy_since_ : Duration::zero(); }
@@ -62,6 +72,9 @@ class LogWriter {
   std::vector<raft::Persist> queued_;
   std::optional<Instant> busy_since_;
   bool failed_once_ = false;
+  bool is_lost_ = false;
+  bool is_watching_ = false;
+  env::Timer watch_timer_{loop_};
   uint64_t bytes_ = 0;
   env::DurationHistogram writes_;  // durations of writes including their sync
   std::bitset<32> recent_;         // the last writes; a bit is set if the write was too slow for a healthy disk

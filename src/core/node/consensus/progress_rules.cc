@@ -55,9 +55,9 @@ std::string_view reason_to_step_down(const ProgressFacts& facts, const ProgressR
 Judgement judge_progress(const ProgressFacts& facts, const ProgressRules& rules) {
   Judgement out{.stall = stall_of(facts, rules.election)};
   // Clients and probes outwait the pauses of a healthy disk. A leader does not, because a transfer costs little.
-  out.disk_hangs = facts.disk >= kStallLimit || out.stall == Stall::Disk;
+  out.disk_hangs = facts.has_lost_directory || facts.disk >= kStallLimit || out.stall == Stall::Disk;
   if (facts.is_sole_voter) return out;
-  const bool has_stalled_disk = facts.disk >= rules.election;
+  const bool has_stalled_disk = facts.has_lost_directory || facts.disk >= rules.election;
   out.is_unfit = has_stalled_disk || out.stall == Stall::Apply;
   if (out.is_unfit || facts.recent_retreats > 0) out.campaign_delay = kCampaignDelayInElections * rules.election;
   if (!facts.leads || !facts.others_can_lead) return out;

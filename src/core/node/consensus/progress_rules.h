@@ -23,6 +23,7 @@ struct WorkWait {
 struct ProgressFacts {
   bool is_sole_voter = false;
   bool leads = false;
+  bool has_lost_directory = false;
   Duration leaderless{};
   Duration disk{};        // the age of the unfinished write of the log
   Duration apply{};       // WorkWait::idle of the committed entries, or of other work of the state

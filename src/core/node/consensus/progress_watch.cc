@@ -133,7 +133,7 @@ void ProgressWatch::measure_waits(Duration passed) {
 
   const Duration disk = parts_.log.busy_for();
   if (disk >= election() / 2) slow_disk_counts_until_ = now() + kSlowDiskCountsForElections * election();
-  if (disk >= election() && !has_logged_disk_) {
+  if (disk >= election() && !has_logged_disk_ && !parts_.log.is_lost()) {
     parts_.logger.warn("the disk of the log has not responded for {} ms", disk / milliseconds(1));
   }
   has_logged_disk_ = disk >= election();
@@ -143,6 +143,7 @@ ProgressFacts ProgressWatch::facts() const {
   const RaftDriver& driver = parts_.driver;
   return {.is_sole_voter = raft::Quorum(driver.raft().configuration()).is_only(driver.self()),
           .leads = driver.is_leader(),
+          .has_lost_directory = parts_.log.is_lost(),
           .leaderless = leaderless_,
           .disk = parts_.log.busy_for(),
           .apply = std::max(apply_.wait().idle, unconfirmed_for_),
@@ -190,7 +191,7 @@ raft::Report ProgressWatch::own_report() const {
     return voter != driver.status().leader && (voter == driver.self() || peers_->connected(voter));
   };
   return {.applied = driver.raft().applied_index(),
-          .has_slow_disk = now() < slow_disk_counts_until_,
+          .has_slow_disk = parts_.log.is_lost() || now() < slow_disk_counts_until_,
           .needs_leader_for_quorum = !is_quorum(driver.raft().configuration(), is_reached),
           .complains = now() < complaint_counts_until_,
           .avoids_leading = judgement_.campaign_delay > Duration::zero()};
@@ -204,7 +205,8 @@ bool ProgressWatch::avoids_leading(MemberId member) const {
 // ---- Consequences
 
 void ProgressWatch::publish(const Judgement& judgement) {
-  MemberProgress next{.stall = judgement.stall, .disk_hangs = judgement.disk_hangs};
+  MemberProgress next{
+      .stall = judgement.stall, .disk_hangs = judgement.disk_hangs, .has_lost_directory = parts_.log.is_lost()};
   if (!next.serves()) {
     next.episode_began = progress_.serves() ? now() : progress_.episode_began;
     next.patience = idle_limit(election());
@@ -216,6 +218,11 @@ void ProgressWatch::publish(const Judgement& judgement) {
   }
   const MemberProgress before = std::exchange(progress_, next);
   if (next == before) return;
+  if (next.has_lost_directory && !before.has_lost_directory) {
+    parts_.logger.error(
+        "the data directory was deleted or replaced, so this member stores nothing. Its memory may be the last copy of "
+        "the data: see `witan status` before you stop it");
+  }
   if (next.stall != before.stall && next.stall != Stall::None) {
     parts_.logger.warn("this member makes no progress{}: {}", next.serves() ? "" : ", and sends waiting clients away",
                        text_of(next.stall).reason);

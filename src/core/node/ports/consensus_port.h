@@ -43,6 +43,8 @@ class ConsensusPort : public MemberCalls {
   virtual void applied(raft::Index index, WallTime stamp) = 0;
   // Called once for each MemberProgress that the state has received.
   virtual void confirm_progress() = 0;
+  // Checks the data directory now, and drops `task` if the directory is lost (core G5).
+  virtual void unless_directory_is_lost(Task task) = 0;
 
   // ---- Members
   virtual void change_members(MemberChange change, Function<void(Result<ChangeResult>)> done) = 0;

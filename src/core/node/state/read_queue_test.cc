@@ -26,6 +26,7 @@ struct RecordingConsensus final : ConsensusPort {
   void propose_checkpoint(raft::Term, store::LeaseCheckpoint) override {}
   void applied(raft::Index, WallTime) override {}
   void confirm_progress() override {}
+  void unless_directory_is_lost(Task) override {}
   void change_members(MemberChange, Function<void(Result<ChangeResult>)>) override {}
   void transfer_leadership(MemberId, Function<void(Result<>)>) override {}
   void leader_stats(Function<void(std::optional<StateStats::Leader>)>) override {}

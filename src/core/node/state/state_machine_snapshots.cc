@@ -11,6 +11,7 @@ namespace witan::node {
 
 void StateMachine::maybe_snapshot() {
   if (stopped_ || replacing() || snapshots_.writing() || replay_check_->pending()) return;
+  if (progress_.has_lost_directory) return;
   if (!snapshot_trigger_.due(snapshots_.newest_bytes(), store_->settings().memory_quota_bytes)) return;
   const raft::SnapshotMeta meta{
       .index = applied_, .term = applied_term_, .configuration = members_.applied(), .terms = applied_terms_};
@@ -32,7 +33,11 @@ void StateMachine::maybe_snapshot() {
 
 void StateMachine::write_snapshot(const raft::SnapshotMeta& meta) {
   snapshots_.write(*store_, meta, [this, index = meta.index](Result<uint64_t> bytes) {
-    if (!bytes) return fatal(std::move(bytes.error()));
+    if (!bytes) {
+      // The lost directory would be the cause, and the end of the member would destroy a copy of the data (core G5).
+      return consensus_->post(&ConsensusPort::unless_directory_is_lost,
+                              Task([this, error = std::move(bytes.error())]() mutable { fatal(std::move(error)); }));
+    }
     // Core D3: only now may the log be cut. Recent entries stay for members that are slightly behind.
     const uint64_t keep_from = index.value > options_.keep_entries ? index.value - options_.keep_entries : 0;
     if (keep_from > 0) log_reader_.compact(*store_, raft::Index(keep_from));

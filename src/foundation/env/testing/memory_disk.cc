@@ -27,6 +27,11 @@ class MemoryDisk::Handle final : public File {
   Handle(MemoryDisk& disk, std::string path, InodeRef inode, bool writable)
       : disk_(disk), path_(std::move(path)), inode_(std::move(inode)), writable_(writable), epoch_(disk.epoch_) {}
 
+  bool is_at(const std::string& path) override {
+    const auto found = disk_.live_.find(path);
+    return epoch_ != disk_.epoch_ || (found != disk_.live_.end() && found->second == inode_);
+  }
+
   Result<size_t> read_at(uint64_t offset, std::span<char> out) override {
     const std::string& bytes = inode_->bytes();
     if (offset >= bytes.size()) return size_t{0};

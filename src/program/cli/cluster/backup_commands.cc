@@ -30,6 +30,8 @@ constexpr std::string_view kBackupHelp = R"(Examples:
       uploads the file, with the endpoint and the credentials in the variables or files of AWS
   witan backup backup.db --data-dir /var/lib/zookeeper
       reads the files of a running or stopped member, which then needs no etcd port
+  witan backup rescue.db --without-quorum --endpoints MEMBER:2379
+      saves the memory of that member, as after the loss of the data directories
   witan backup etcd.db --endpoints OLD:2379
       saves a snapshot of a real etcd, for `witan import etcd`
 
@@ -75,7 +77,10 @@ Result<std::string> save_backup(const Client& client, const Arguments& arguments
   NewBackup part;
   TRY(part.create(path));
   std::vector<std::string> warnings;
-  Download download = TRY(directory.empty() ? download_snapshot(client, part.file(), progress)
+  const Freshness freshness = arguments.has("--without-quorum") ? Freshness::OfMember : Freshness::Confirmed;
+  if (freshness == Freshness::OfMember && directory.empty())
+    warnings.emplace_back("the backup has the state of one member, and lacks the writes that this member has missed");
+  Download download = TRY(directory.empty() ? download_snapshot(client, part.file(), progress, freshness)
                                             : copy_from_directory(directory, part.file(), progress, warnings));
   const bool is_etcd = TRY(is_snapshot_of_etcd(part.file()));
   if (is_etcd) {
@@ -89,7 +94,8 @@ Result<std::string> save_backup(const Client& client, const Arguments& arguments
   const std::string kept = TRY(part.publish(progress, warnings));
   print_warnings(warnings);
   // The file is good without the note, which an earlier feature level refuses.
-  if (!is_etcd && directory.empty()) (void)note_backup(client, {.covered_ms = begun.ms});
+  if (!is_etcd && directory.empty() && freshness == Freshness::Confirmed)
+    (void)note_backup(client, {.covered_ms = begun.ms});
   if (json) {
     wire::JsonWriter out;
     out.open('{').field("file", path).field("format", is_etcd ? "etcd" : "witan").field("bytes", download.bytes);
@@ -208,9 +214,16 @@ CommandFamily backup_command() {
   const Parameter directory{
       "--data-dir", Parameter::Kind::Name,
       "read this directory of a member; `-- COMMAND` takes it from the command that runs the member", "PATH"};
+  const Parameter without_quorum{"--without-quorum", Parameter::Kind::Switch,
+                                 "save the state of one running member, which may lag"};
   return {"backup",
           kSummary,
-          {{"", kSummary, kBackupHelp, {kFileParameter, directory}, Subcommand::Program::None, run_backup}}};
+          {{"",
+            kSummary,
+            kBackupHelp,
+            {kFileParameter, directory, without_quorum},
+            Subcommand::Program::None,
+            run_backup}}};
 }
 
 CommandFamily export_commands() {

@@ -56,12 +56,13 @@ Result<std::string> call_member(const Client& client, std::string_view path, std
 }
 
 // A member sends its own state, which may lag. So a linearizable read on the same connection comes first.
-Result<Download> download_snapshot(const Client& client, TakeSnapshot take) {
+Result<Download> download_snapshot(const Client& client, TakeSnapshot take, Freshness freshness) {
   library::Engine& engine = *library::Access::engine(client);
   Receiver receiver{std::move(take)};
   return engine.wait<Download>([&](client::Api& api, library::Done<Download> done) {
     receiver.done = std::move(done);
-    const client::RangeRequest no_key{.key = "witan", .range_end = "witan", .count_only = true};
+    const client::RangeRequest no_key{
+        .key = "witan", .range_end = "witan", .serializable = freshness == Freshness::OfMember, .count_only = true};
     api.range(no_key, engine.timeout(), [&](const Result<client::RangeResponse>& read) {
       if (!read) return receiver.finish(read.error());
       receiver.download.revision = read->header.revision;
@@ -71,14 +72,17 @@ Result<Download> download_snapshot(const Client& client, TakeSnapshot take) {
   });
 }
 
-Result<Download> download_snapshot(const Client& client, env::File& file, Progress& progress) {
+Result<Download> download_snapshot(const Client& client, env::File& file, Progress& progress, Freshness freshness) {
   uint64_t size = 0;
-  return download_snapshot(client, [&](std::string_view bytes, uint64_t remaining) -> Result<> {
-    TRY(file.write_at(size, {&bytes, 1}));
-    size += bytes.size();
-    progress.show("receiving the data", size, size + remaining);
-    return {};
-  });
+  return download_snapshot(
+      client,
+      [&](std::string_view bytes, uint64_t remaining) -> Result<> {
+        TRY(file.write_at(size, {&bytes, 1}));
+        size += bytes.size();
+        progress.show("receiving the data", size, size + remaining);
+        return {};
+      },
+      freshness);
 }
 
 // A repeated note has no further effect.

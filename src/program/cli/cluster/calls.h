@@ -33,12 +33,18 @@ struct Download {
   uint64_t cluster = 0;
 };
 
+enum class Freshness : uint8_t {
+  Confirmed,  // by a quorum
+  OfMember,   // Download::revision is only that of the member, which may lag
+};
+
 // Writes the stream of Maintenance.Snapshot to the empty `file`. Further error: Io.
-Result<Download> download_snapshot(const Client& client, env::File& file, Progress& progress);
+Result<Download> download_snapshot(const Client& client, env::File& file, Progress& progress,
+                                   Freshness freshness = Freshness::Confirmed);
 
 // Passes the pieces of that stream to `take`, on another thread. An error of `take` ends the download.
 using TakeSnapshot = Function<Result<>(std::string_view bytes, uint64_t remaining)>;
-Result<Download> download_snapshot(const Client& client, TakeSnapshot take);
+Result<Download> download_snapshot(const Client& client, TakeSnapshot take, Freshness freshness = Freshness::Confirmed);
 
 // witan.Archive/Note.
 Result<> note_backup(const Client& client, const store::BackupNote& note);
