@@ -133,6 +133,9 @@ FOUND_WITH_RECIPE_WITHIN = {
     "leader-judged-by-heartbeats": (100, ["--lasting"]),
     "cut-off-member-keeps-clients": (100, ["--lasting"]),
     "hanging-disk-keeps-clients": (100, ["--lasting"]),
+    "lost-directory-unnoticed": (100, ["--lasting"]),
+    "only-old-site-sees-both": (100, ["--machines"]),
+    "datacenter-not-compared": (100, ["--datacenters"]),
 }
 
 

@@ -74,7 +74,7 @@ MODULES = {
     "core/peer": Module((BASE, ENV, WIRE), RAFT_TYPES, ("protobuf",)),
     "core/node": Module((BASE, ENV, WIRE, AUTH, "core/raft", "core/store", "core/wal", "core/peer")),
     SERVING: Module(BELOW_API, API_SEES),
-    "services/status": Module((BASE, WIRE), headers("core/node", "member_progress")),
+    "services/status": Module((BASE, ENV, WIRE), headers("core/node", "member_progress")),
     INVENTORY: Module((BASE, WIRE), ("core/store/quota_limits.h",)),
     REGISTRY: Module((BASE, ENV, WIRE)),
     MESH: Module((BASE, AUTH, WIRE), libraries=("openssl",)),

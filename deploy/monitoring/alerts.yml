@@ -1,18 +1,7 @@
-# Alert rules for Prometheus; docs/operate/monitoring.md explains each. A cluster is a job whose name begins with "witan".
+# Alert rules for Prometheus; see docs/operate/monitoring.md#alerts. A cluster is a job whose name begins with "witan".
 groups:
   - name: witan
     rules:
-      - alert: WitanMemberDown
-        expr: up{job=~"witan.*"} == 0
-        for: 2m
-        labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} does not answer"}
-      # The other critical alerts need a member that still reports.
-      - alert: WitanClusterDown
-        expr: max by (job) (up{job=~"witan.*"}) == 0
-        for: 2m
-        labels: {severity: critical}
-        annotations: {summary: "No member of {{ $labels.job }} answers"}
       - alert: WitanMembersNotScraped
         expr: >-
           max by (job) (sum by (job, instance) (witan_members{job=~"witan.*"})) > count by (job) (up)
@@ -20,42 +9,15 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "Prometheus does not scrape all members, so their state is unknown"}
-      # A dead member has its own alert, so only links to members that Prometheus reaches count.
-      - alert: WitanPeerUnreachable
-        expr: >-
-          witan_peer_connected{job=~"witan.*"} == 0
-          and on (job, member) label_replace(etcd_server_id, "member", "$1", "server_id", "0*(.+)")
-        for: 2m
+      # The wait lets an upgrade pass.
+      - alert: WitanMemberTooOld
+        expr: witan_feature_level{job=~"witan.*"} unless on (job, instance) witan_condition
+        for: 12h
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} does not reach the running member {{ $labels.member }}"}
-      - alert: WitanNoLeader
-        expr: etcd_server_has_leader{job=~"witan.*"} == 0
-        for: 1m
-        labels: {severity: critical}
-        annotations: {summary: "{{ $labels.instance }} has no leader"}
-      # The causes that are left out have alerts of their own.
-      - alert: WitanMemberStalled
-        expr: witan_member_stalled{job=~"witan.*", cause!~"no_leader|disk"} == 1
-        for: 1m
-        labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} makes no progress: {{ $labels.cause }}"}
-      - alert: WitanTwoClusters
-        expr: max by (job) (witan_other_cluster_serves{job=~"witan.*"}) > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations: {summary: "two clusters serve at the seeds of {{ $labels.job }}"}
-      - alert: WitanSeedHasOtherKey
-        expr: max by (job) (witan_seed_has_other_key{job=~"witan.*"}) > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations: {summary: "a server with another cluster key runs at the seeds of {{ $labels.job }}"}
-      - alert: WitanAlarm
-        expr: max by (job) (witan_alarms{job=~"witan.*"}) > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations: {summary: "an alarm of {{ $labels.job }} refuses writes"}
+        annotations: {summary: "most of these alerts cannot see {{ $labels.instance }}, which runs a release before 0.6.0"}
+      # The hand-overs of a rolling restart do not count.
       - alert: WitanFrequentElections
-        expr: max by (job) (increase(etcd_server_leader_changes_seen_total{job=~"witan.*"}[15m])) > 4
+        expr: sum by (job) (increase(witan_unplanned_elections_total{job=~"witan.*"}[15m])) > 4
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "the leader of {{ $labels.job }} changes often"}
@@ -71,13 +33,6 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "requests of the API {{ $labels.api }} at {{ $labels.instance }} are slow"}
-      - alert: WitanSlowDisk
-        expr: >-
-          histogram_quantile(0.99, sum by (job, instance, le)
-          (rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~"witan.*"}[5m]))) > 0.25
-        for: 10m
-        labels: {severity: warning}
-        annotations: {summary: "the disk of {{ $labels.instance }} is slow"}
       - alert: WitanSlowPeers
         expr: >-
           histogram_quantile(0.99, sum by (job, instance, le)
@@ -92,99 +47,6 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} is more than a minute behind"}
-      - alert: WitanQuotaNearlyFull
-        expr: >-
-          (etcd_mvcc_db_total_size_in_use_in_bytes{job=~"witan.*"} - witan_history_bytes)
-          / (etcd_server_quota_backend_bytes > 0) > 0.8
-        for: 10m
-        labels: {severity: warning}
-        annotations: {summary: "the data of {{ $labels.instance }} takes more than 80 % of the memory quota"}
-      - alert: WitanPrefixNearlyFull
-        expr: max by (job, prefix, resource) (witan_prefix_quota_used{job=~"witan.*"} / witan_prefix_quota_limit) > 0.9
-        for: 10m
-        labels: {severity: warning}
-        annotations: {summary: "{{ $labels.prefix }} uses more than 90 % of its quota of {{ $labels.resource }}"}
-      - alert: WitanDiskHangs
-        expr: witan_disk_wait_seconds{job=~"witan.*"} > 5
-        for: 1m
-        labels: {severity: critical}
-        annotations: {summary: "the disk of {{ $labels.instance }} finishes no write"}
-      - alert: WitanDirectoryLost
-        expr: witan_data_directory_lost{job=~"witan.*"} == 1
-        labels: {severity: critical}
-        annotations: {summary: "{{ $labels.instance }} has lost its data directory: see witan status before you stop it"}
-      - alert: WitanFollowerStalled
-        expr: max by (job, member) (witan_follower_wait_seconds{job=~"witan.*"}) > 5
-        for: 2m
-        labels: {severity: warning}
-        annotations: {summary: "member {{ $labels.member }} stores none of the waiting writes"}
-      - alert: WitanDiskNearlyFull
-        expr: witan_disk_free_bytes{job=~"witan.*"} / witan_disk_size_bytes < 0.1
-        for: 10m
-        labels: {severity: warning}
-        annotations: {summary: "the disk of {{ $labels.instance }} is more than 90 % full"}
-      - alert: WitanNoBackup
-        expr: count by (job) (witan_members{job=~"witan.*"}) unless on (job) witan_backup_age_seconds
-        for: 1h
-        labels: {severity: warning}
-        annotations: {summary: "{{ $labels.job }} has no backup since its founding or restore"}
-      # The highest age counts, so that one member with a wrong clock cannot hide an old backup. A member without a
-      # leader is left out, because it receives no notes of new backups.
-      - alert: WitanBackupOld
-        expr: max by (job) (witan_backup_age_seconds{job=~"witan.*"} unless etcd_server_has_leader == 0) > 25 * 3600
-        for: 10m
-        labels: {severity: warning}
-        annotations: {summary: "the newest backup of {{ $labels.job }} is older than a day"}
-      - alert: WitanFilesNearlyExhausted
-        expr: process_open_fds{job=~"witan.*"} / process_max_fds > 0.7
-        for: 10m
-        labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} uses more than 70 % of its file descriptors"}
-      - alert: WitanWrongClock
-        expr: abs(witan_clock_seconds{job=~"witan.*"} - timestamp(witan_clock_seconds{job=~"witan.*"})) > 1
-        for: 10m
-        labels: {severity: warning}
-        annotations: {summary: "the clock of {{ $labels.instance }} differs from Prometheus'"}
-      - alert: WitanCertificateExpires
-        expr: min by (job, instance) (witan_certificate_expiry_seconds{job=~"witan.*"}) - time() < 14 * 86400
-        for: 10m
-        labels: {severity: warning}
-        annotations: {summary: "a certificate of {{ $labels.instance }} expires within 14 days"}
-      - alert: WitanEvenVoters
-        expr: max by (job) (witan_members{job=~"witan.*", role="voter"}) % 2 == 0
-        for: 15m
-        labels: {severity: info}
-        annotations: {summary: "{{ $labels.job }} has an even number of voters"}
-      - alert: WitanDatacenterUnreachable
-        expr: witan_datacenter_reachable{job=~"witan.*"} == 0
-        for: 5m
-        labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} reaches no server of {{ $labels.datacenter }}"}
-      - alert: WitanReplicationBehind
-        expr: witan_datacenter_replication_age_seconds{job=~"witan.*"} > 60
-        for: 5m
-        labels: {severity: warning}
-        annotations: {summary: "the tokens and intentions of {{ $labels.job }} are not up to date"}
-      - alert: WitanPrimariesDiffer
-        expr: max by (job, datacenter) (witan_datacenter_has_other_primary{job=~"witan.*"}) == 1
-        for: 5m
-        labels: {severity: warning}
-        annotations: {summary: "{{ $labels.job }} and {{ $labels.datacenter }} have different primary datacenters"}
-      - alert: WitanDnsTokenUnusable
-        expr: witan_dns_token_unusable{job=~"witan.*"} == 1
-        for: 2m
-        labels: {severity: warning}
-        annotations: {summary: "DNS at {{ $labels.instance }} finds no services, because of its token"}
-      - alert: WitanMeshSignerExpires
-        expr: witan_mesh_signer_expiry_timestamp_seconds{job=~"witan.*"} - time() < 14 * 86400
-        for: 10m
-        labels: {severity: warning}
-        annotations: {summary: "the certificate of the mesh's authority at {{ $labels.instance }} expires within 14 days"}
-      - alert: WitanMeshCannotSign
-        expr: witan_mesh_can_sign{job=~"witan.*"} == 0
-        for: 5m
-        labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} cannot sign certificates"}
       - alert: WitanMirrorBehind
         expr: witan_mirror_lag_seconds > 60
         for: 5m
@@ -241,3 +103,208 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.job }} has too many queues, placements or configurations to check them all"}
+      # The further rules come from src/services/status/conditions.cc; tests/support/generated_pages.py writes them.
+      - alert: WitanMemberDown
+        expr: >-
+          up{job=~"witan.*"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} does not answer"}
+      - alert: WitanDirectoryLost
+        expr: >-
+          witan_condition{job=~"witan.*", condition="directory_lost"} == 1
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} has lost its data directory: see witan status before you stop it"}
+      - alert: WitanDiskHangs
+        expr: >-
+          witan_condition{job=~"witan.*", condition="disk_hangs"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "the disk of {{ $labels.instance }} finishes no write"}
+      - alert: WitanMemberStalled
+        expr: >-
+          witan_condition{job=~"witan.*", condition="member_stalled"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} makes no progress: {{ $labels.cause }}"}
+      - alert: WitanFollowerStalled
+        expr: >-
+          max by (job, condition, member) (witan_condition{job=~"witan.*", condition="follower_stalled"}) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "member {{ $labels.member }} stores none of the waiting writes"}
+      - alert: WitanNoLeader
+        expr: >-
+          witan_condition{job=~"witan.*", condition="no_leader"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} has no leader"}
+      - alert: WitanWrongClock
+        expr: >-
+          abs(witan_clock_seconds{job=~"witan.*"} - timestamp(witan_clock_seconds{job=~"witan.*"})) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "the clock of {{ $labels.instance }} differs from Prometheus'"}
+      - alert: WitanCertificateExpired
+        expr: >-
+          witan_condition{job=~"witan.*", condition="certificate_expired"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "a certificate of {{ $labels.instance }} has expired"}
+      - alert: WitanWrongDatacenter
+        expr: >-
+          witan_condition{job=~"witan.*", condition="datacenter_contradicted"} == 1
+        for: 15m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} is set up for another datacenter"}
+      - alert: WitanAlarm
+        expr: >-
+          max by (job, condition) (witan_condition{job=~"witan.*", condition=~"alarm_nospace|alarm_corrupt"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "an alarm of {{ $labels.job }} refuses writes"}
+      - alert: WitanTwoClusters
+        expr: >-
+          max by (job, condition) (witan_condition{job=~"witan.*", condition="two_clusters"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "two clusters serve at the seeds of {{ $labels.job }}"}
+      - alert: WitanPeerUnreachable
+        expr: >-
+          witan_peer_connected{job=~"witan.*"} == 0 and on (job, member) label_replace(etcd_server_id, "member", "$1",
+          "server_id", "0*(.+)")
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} does not reach the running member {{ $labels.member }}"}
+      - alert: WitanClusterDown
+        expr: >-
+          max by (job) (up{job=~"witan.*"}) == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations: {summary: "No member of {{ $labels.job }} answers"}
+      - alert: WitanSeedHasOtherKey
+        expr: >-
+          max by (job, condition) (witan_condition{job=~"witan.*", condition="seed_has_other_key"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "a server with another cluster key runs at the seeds of {{ $labels.job }}"}
+      - alert: WitanEvenVoters
+        expr: >-
+          max by (job, condition) (witan_condition{job=~"witan.*", condition="even_voters"}) == 1
+        for: 15m
+        labels: {severity: info}
+        annotations: {summary: "{{ $labels.job }} has an even number of voters"}
+      - alert: WitanSettingsDiffer
+        expr: >-
+          count by (job, setting) (count by (job, setting, value) (witan_setting{job=~"witan.*"})) > 1
+        for: 1h
+        labels: {severity: warning}
+        annotations: {summary: "the members of {{ $labels.job }} differ in --{{ $labels.setting }}"}
+      - alert: WitanSlowDisk
+        expr: >-
+          witan_condition{job=~"witan.*", condition="slow_disk"} == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "the disk of {{ $labels.instance }} is slow"}
+      - alert: WitanDiskNearlyFull
+        expr: >-
+          witan_condition{job=~"witan.*", condition=~"disk_nearly_full|inodes_nearly_exhausted"} == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "the disk of {{ $labels.instance }} is nearly full"}
+      - alert: WitanFilesNearlyExhausted
+        expr: >-
+          witan_condition{job=~"witan.*", condition="files_nearly_exhausted"} == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} uses more than 70 % of its file descriptors"}
+      - alert: WitanQuotaNearlyFull
+        expr: >-
+          witan_condition{job=~"witan.*", condition="quota_nearly_full"} == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "the data of {{ $labels.instance }} takes more than 80 % of the memory quota"}
+      - alert: WitanPrefixNearlyFull
+        expr: >-
+          max by (job, condition, prefix, resource) (witan_condition{job=~"witan.*", condition="prefix_nearly_full"}) ==
+          1
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.prefix }} uses at least 90 % of its quota of {{ $labels.resource }}"}
+      - alert: WitanMemberWarns
+        expr: >-
+          witan_condition{job=~"witan.*",
+          condition=~"memory_limit|timestamps_ahead|log_lost|audit_log_lost|replay_unchecked|port_closed|certificates_not_reloaded|definitions_not_loaded|watch_fails|members_file_unreadable|removal_waits|key_server_fails|mesh_authority_outdated|secondary_is_open|settings_not_stored|root_password_reset"}
+          == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} has the condition {{ $labels.condition }}"}
+      - alert: WitanBackupOld
+        expr: >-
+          max by (job, condition) (witan_condition{job=~"witan.*", condition="backup_old"}) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "the newest backup of {{ $labels.job }} is older than a day"}
+      - alert: WitanCertificateExpires
+        expr: >-
+          witan_condition{job=~"witan.*", condition="certificate_expires", urgent="true"} == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "a certificate of {{ $labels.instance }} expires within 14 days"}
+      - alert: WitanDnsTokenUnusable
+        expr: >-
+          witan_condition{job=~"witan.*", condition="dns_token_unusable"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "DNS at {{ $labels.instance }} finds no services, because of its token"}
+      - alert: WitanMeshSignerExpires
+        expr: >-
+          witan_condition{job=~"witan.*", condition="mesh_signer_expires"} == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "the certificate of the mesh's authority at {{ $labels.instance }} expires within 14 days"}
+      - alert: WitanMeshCannotSign
+        expr: >-
+          witan_condition{job=~"witan.*", condition="mesh_cannot_sign"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} cannot sign certificates"}
+      - alert: WitanDatacenterUnreachable
+        expr: >-
+          witan_condition{job=~"witan.*", condition="datacenter_unreachable"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} reaches no server of {{ $labels.datacenter }}"}
+      - alert: WitanReplicationBehind
+        expr: >-
+          witan_condition{job=~"witan.*", condition="replication_fails"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "the tokens and intentions of {{ $labels.job }} are not up to date"}
+      - alert: WitanPrimariesDiffer
+        expr: >-
+          max by (job, condition, datacenter) (witan_condition{job=~"witan.*", condition="primaries_differ"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.job }} and {{ $labels.datacenter }} have different primary datacenters"}
+      - alert: WitanNoFailover
+        expr: >-
+          max by (job, condition) (witan_condition{job=~"witan.*",
+          condition=~"failover_denied|failover_without_target"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "a prepared query of {{ $labels.job }} cannot fail over"}
+      - alert: WitanProcessFails
+        expr: >-
+          max by (job, condition) (witan_condition{job=~"witan.*",
+          condition=~"agent_silent|agent_warns|proxy_silent|proxy_warns|archiver_silent|archiver_warns|mirror_silent|mirror_warns"})
+          == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.job }} has the condition {{ $labels.condition }}"}
+      - alert: WitanNoBackup
+        expr: >-
+          max by (job, condition) (witan_condition{job=~"witan.*", condition="no_backup"}) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.job }} has no backup since its founding or restore"}

@@ -1,9 +1,13 @@
-"""Makes the tables at the ends of the pages of settings, commands, metrics and routes. As a script, it writes them."""
+"""Makes the tables at the ends of the pages of settings, commands, metrics, conditions and routes.
+
+As a script, it writes them, and the alerts of the conditions.
+"""
 
 import json
 import re
 import runpy
 
+import conditions
 import harness
 from commands import witan
 
@@ -95,7 +99,8 @@ def routes():
         yield f"`{path}{'…' if path.endswith('/') else ''}`", method, right_of(guard)
 
 
-TABLES = {"settings.md": settings, "command-line.md": exit_codes, "metrics.md": metrics, "consul-routes.md": routes}
+TABLES = {"settings.md": settings, "command-line.md": exit_codes, "metrics.md": metrics, "consul-routes.md": routes,
+          "conditions.md": conditions.page_rows}
 
 
 def current_text(page):
@@ -107,3 +112,4 @@ def current_text(page):
 if __name__ == "__main__":
     for name in TABLES:
         (REFERENCE / name).write_text(current_text(name))
+    conditions.ALERTS_FILE.write_text(conditions.alerts_text())

@@ -2,9 +2,11 @@
 
 import library_package
 
-# Delays each sync while the file SLOW_DISK exists, and puts the wall clock CLOCK_AHEAD seconds ahead.
+# Delays each sync while the file SLOW_DISK exists, and puts the wall clock CLOCK_AHEAD seconds ahead. A question for
+# the free space waits while the file HANGING_STATVFS exists.
 FAULTS = """
 #define _GNU_SOURCE
+#include <dlfcn.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
@@ -15,6 +17,10 @@ int fdatasync(int file) {
   const int result = syscall(SYS_fdatasync, file);
   if (result != 0 && errno == EBADF) abort();  // another thread has closed the file during the delay
   return result;
+}
+int statvfs(const char* path, void* result) {
+  while (getenv("HANGING_STATVFS") && access(getenv("HANGING_STATVFS"), F_OK) == 0) usleep(20000);
+  return ((int (*)(const char*, void*))dlsym(RTLD_NEXT, "statvfs"))(path, result);
 }
 int clock_gettime(clockid_t clock, struct timespec* time) {
   const int result = syscall(SYS_clock_gettime, clock, time);

@@ -13,7 +13,7 @@ import harness
 
 FILES = harness.REPOSITORY / "tests/released"
 LEVELS = json.loads((FILES / "levels.json").read_text())  # the feature level of each released commit
-NEWEST_LEVEL = 12
+NEWEST_LEVEL = 13
 
 
 def program(release):

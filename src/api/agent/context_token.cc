@@ -18,8 +18,9 @@ ContextToken::ContextToken(Parts parts, TokenSource source, Logger log)
 void ContextToken::poll() {
   timer_.start(kContextPollInterval, [this] { poll(); });
   const Result<std::string> before = std::exchange(last_read_, source_.read());
-  if (!last_read_ && before) log_.warn("the old token stays in use: {}", last_read_.error().message);
-  if (!last_read_ || *last_read_ == source_.token) return;
+  if (!last_read_) return unreadable_.raise("the old token stays in use: {}", last_read_.error().message);
+  unreadable_.end();
+  if (*last_read_ == source_.token) return;
   const Result<discovery::Clearance> rights = parts_.access.last_known(source_.token);
   const bool is_rejected = !rights && rights.error().code == Code::Refused;
   if (!is_rejected) return parts_.access.recheck(source_.token);

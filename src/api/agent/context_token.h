@@ -9,6 +9,7 @@
 #include "api/agent/agent.h"
 #include "api/agent/link.h"
 #include "api/agent/presence.h"
+#include "foundation/base/lasting_warning.h"
 #include "foundation/base/log.h"
 #include "foundation/env/timer.h"
 
@@ -33,6 +34,7 @@ class ContextToken {
   const Parts parts_;
   TokenSource source_;
   const Logger log_;
+  LastingWarning unreadable_{log_, "context_unreadable"};
   Result<std::string> last_read_;
   env::Timer timer_;
 };

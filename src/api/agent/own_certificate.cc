@@ -41,9 +41,8 @@ void OwnCertificate::save(const mesh::Leaf& leaf, const std::string& key) {
 }
 
 void OwnCertificate::finish(const Result<mesh::Leaf>& saved) {
-  const std::string problem = saved ? "" : saved.error().message;
-  if (!saved && problem != problem_) log_.warn("auto_encrypt has no new certificate for HTTPS yet: {}", problem);
-  problem_ = problem;
+  saved ? failure_.end()
+        : failure_.raise("auto_encrypt has no new certificate for HTTPS yet: {}", saved.error().message);
   if (saved) leaf_ = *saved;
   timer_.start(kPauseAfterOrder, [this] { poll(); });
 }

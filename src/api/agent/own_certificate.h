@@ -7,6 +7,7 @@
 #include <vector>
 #include "api/agent/record_file.h"
 #include "api/consul/connect/leaf_source.h"
+#include "foundation/base/lasting_warning.h"
 
 namespace witan::agent {
 
@@ -35,7 +36,7 @@ class OwnCertificate {
   Options options_;
   const Logger log_;
   std::optional<mesh::Leaf> leaf_;  // in the file
-  std::string problem_;             // the last one that was logged
+  LastingWarning failure_{log_, "certificate_not_renewed"};
   std::unique_ptr<env::Operation> order_;
   env::Timer timer_;
   Guard guard_;

@@ -1,6 +1,7 @@
 #include "api/agent/presence.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "foundation/base/check.h"
@@ -53,6 +54,9 @@ void Presence::report() {
   if (on_datacenter_) out.field("any_datacenter", true);
   out.optional("meta", node->meta).field("since", parts_.publisher.knows_cluster() ? version_ : "");
   out.field("published", published).field("routine", in_good_standing_ && published);
+  const std::set<std::string> warnings = log_.lasting_warnings();
+  out.optional("warnings", wire::Texts(warnings.begin(), warnings.end()));
+  out.optional("dns_has_this_token", parts_.access.dns_token() == parts_.access.agent_token());
   if (parts_.access.on_trial()) out.field("tokens", parts_.access.registrars());
   in_good_standing_ = published;
   CHECK(phase_ == Phase::Pausing || phase_ == Phase::Searching);

@@ -142,10 +142,11 @@ void Publisher::publish() {
     if (batch.puts.empty() && batch.drops.empty()) continue;
     if (group == Group::Additions && loop_.now() < additions_at_) {
       publish_timer_.start(additions_at_ - loop_.now(), [this] { publish(); });
-      break;
+      return release_flushes();
     }
     return send(std::move(batch));
   }
+  if (denied_.empty()) refusal_.end();
   release_flushes();
 }
 
@@ -189,9 +190,8 @@ void Publisher::on_published(const Batch& batch, const Result<wire::Http1Answer>
   release_flushes();
   if (!answer) return;
   if (batch.group == Group::Additions) additions_at_ = loop_.now() + kPauseAfterRefusal;
-  if (refusal_ == answer->body) return;
-  refusal_ = answer->body;
-  log_.warn("the cluster has not taken the services and checks of this node, which are offered again: {}", refusal_);
+  refusal_.raise("the cluster has not taken the services and checks of this node, which are offered again: {}",
+                 answer->body);
 }
 
 void Publisher::postpone(const wire::Texts& denied) {
@@ -202,12 +202,10 @@ void Publisher::postpone(const wire::Texts& denied) {
     });
   }
   denied_.insert(denied.begin(), denied.end());
-  if (refusal_ == denied.front()) return;
-  refusal_ = denied.front();
-  log_.warn(
+  refusal_.raise(
       "the cluster has not taken {}: register it with a token that has service:write on its service, and on the "
       "service that has this id now",
-      refusal_);
+      denied.front());
 }
 
 // A registration may have brought a token with the missing right.

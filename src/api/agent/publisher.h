@@ -15,6 +15,7 @@
 #include "api/agent/access.h"
 #include "api/agent/link.h"
 #include "api/consul/link/protocol.h"
+#include "foundation/base/lasting_warning.h"
 #include "foundation/env/timer.h"
 #include "services/discovery/live_view.h"
 
@@ -81,7 +82,7 @@ class Publisher final : private discovery::ViewObserver {
   uint64_t activity_ = 0;
   bool stopped_ = false;
   Instant additions_at_;  // the earliest time of the next additions, after the cluster has refused some
-  std::string refusal_;   // the last one that was logged
+  LastingWarning refusal_{log_, "records_refused"};
   std::vector<Task> flushes_;
   std::unique_ptr<env::Operation> request_;
   env::Timer publish_timer_{loop_};

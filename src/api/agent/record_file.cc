@@ -96,11 +96,10 @@ void RecordFile::save() {
 
 void RecordFile::on_saved(const Result<size_t>& bytes) {
   saving_ = false;
-  if (!bytes && !failing_) log_.error("{} was not saved: {}", path_, bytes.error().message);
-  failing_ = !bytes;
+  bytes ? unsaved_.end() : unsaved_.raise("{} was not saved: {}", path_, bytes.error().message);
   next_save_ = directory_.loop.now() +
                std::max<Duration>(kShortestSavePause, milliseconds(bytes.value_or(0) / kSavedBytesPerMs));
-  const bool is_outdated = changed_ || failing_;
+  const bool is_outdated = changed_ || !bytes;
   changed_ = false;
   if (is_outdated) changed();
   auto waiting = std::exchange(after_this_save_, {});

@@ -8,6 +8,7 @@
 
 #include "foundation/base/blob.h"
 #include "foundation/base/guard.h"
+#include "foundation/base/lasting_warning.h"
 #include "foundation/base/log.h"
 #include "foundation/env/disk.h"
 #include "foundation/env/timer.h"
@@ -51,8 +52,8 @@ class RecordFile {
   const Logger log_;
   bool changed_ = false;  // after the start of the last save
   bool saving_ = false;
-  bool failing_ = false;  // the last save has failed
-  Instant next_save_;     // unless flush() asks for one
+  LastingWarning unsaved_{log_, "state_not_saved", LogLevel::Error};
+  Instant next_save_;  // unless flush() asks for one
   std::vector<Function<void(Result<>)>> after_this_save_;
   std::vector<Function<void(Result<>)>> after_next_save_;
   env::Timer timer_;

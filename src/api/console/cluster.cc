@@ -8,6 +8,7 @@
 
 #include "api/console/survey.h"
 #include "foundation/base/digest.h"
+#include "services/status/verdict.h"
 
 namespace witan::console {
 namespace {

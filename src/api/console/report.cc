@@ -71,7 +71,7 @@ void write_status(wire::JsonWriter& out, const node::Status& status, const node:
   for (const std::string& error : health::errors_of(progress)) out.value(error);
   for (const store::AlarmChange& alarm : status.alarms) {
     const bool is_full = alarm.kind == store::AlarmKind::NoSpace;
-    out.value(fmt::format("memberID:{} alarm:{}", alarm.member.value, is_full ? "NOSPACE" : "CORRUPT"));
+    out.value(health::alarm_error(alarm.member.value, is_full ? "NOSPACE" : "CORRUPT"));
   }
   out.close(']');
 }

@@ -13,6 +13,7 @@
 namespace witan::api::consul {
 
 class Authority;
+class FailoverCheck;
 class Federation;
 class Gate;
 class Leaves;
@@ -49,6 +50,7 @@ struct Context {
   Federation* federation = nullptr;
   Authority* authority = nullptr;
   Verifiers* verifiers = nullptr;
+  FailoverCheck* failover = nullptr;
   Replicator* replicator = nullptr;  // also null in the primary datacenter
 };
 

@@ -13,16 +13,19 @@
 #include "api/consul/connect/authority.h"
 #include "api/consul/connect/initial_entries.h"
 #include "api/consul/connect/leaves.h"
+#include "api/consul/federation/datacenter_name.h"
 #include "api/consul/federation/forwarding.h"
 #include "api/consul/federation/replicator.h"
 #include "api/consul/link/extract.h"
 #include "api/consul/link/guests.h"
 #include "api/consul/link/member_answerer.h"
+#include "api/consul/link/process_watch.h"
 #include "api/consul/link/protocol.h"
 #include "api/consul/login/verifiers.h"
 #include "api/consul/member_client.h"
 #include "api/consul/members/member_monitor.h"
 #include "api/consul/members/server_ports.h"
+#include "api/consul/prepared/failover_check.h"
 #include "api/consul/queries.h"
 #include "api/consul/router.h"
 #include "api/consul/upstream.h"
@@ -111,6 +114,9 @@ class Server::Impl final : public HttpHandler, private discovery::ViewObserver {
       if (!options_.is_secondary()) initial_entries_.emplace(context_, options_.mesh.initial_entries);
       sealer_.emplace(context_);
       server_port_.emplace(context_);
+      claim_.emplace(context_);
+      processes_.emplace(live_);
+      context_.failover = &failover_.emplace(context_);
       store_settings();
     }
     context_.leaves = &leaves_.emplace(context_, authority_ ? *authority_ : upstream_->leaf_source());
@@ -139,6 +145,10 @@ class Server::Impl final : public HttpHandler, private discovery::ViewObserver {
       return reply(key, text_reply(401, "ACL support disabled"));
     }
     if (!routed) return reply(key, std::move(routed.error()));
+    // Servers must be able to join, because the next majority may have this member's name.
+    if (const Result<> named = check_datacenter(live_.view()); !named && !path.starts_with("/v1/internal/server/")) {
+      return reply(key, named.error());
+    }
     const Route& route = *routed->route;
     Request& request = routed->request;
     if (http.method != "GET" && http.method != "HEAD") request.author.requester = http_.requester(key);
@@ -318,6 +328,7 @@ class Server::Impl final : public HttpHandler, private discovery::ViewObserver {
       // No entry must be written below a root that is about to change, or that has changed.
       draft.get(registry::kSettings);
       if (!settings_stored_) TRY(check_root(draft.view()));
+      TRY(check_datacenter(draft.view()));  // the view may not have been ready when the request arrived
       call->reply = {};
       TRY(gate_.clear(route, call->request, draft));
       call->reply = TRY(route.write(call->request, draft));
@@ -383,6 +394,9 @@ class Server::Impl final : public HttpHandler, private discovery::ViewObserver {
   std::optional<Verifiers> verifiers_;             // of a member
   std::optional<PolicyRepair> policy_repair_;      // of a member of the primary datacenter
   std::optional<ServerPort> server_port_;          // of a member
+  std::optional<DatacenterClaim> claim_;           // of a member
+  std::optional<ProcessWatch> processes_;          // of a member
+  std::optional<FailoverCheck> failover_;          // of a member
   std::optional<Leaves> leaves_;
   MemberAnswerer answerer_;
   dns::Recursion recursion_;
@@ -440,6 +454,9 @@ void Server::measure(env::MetricPage& page) {
   add(kDnsTokenMetric, impl_->gate_.has_unusable_dns_token() ? 1 : 0);
   impl_->federation_->measure(page);
   impl_->authority_->measure(page);
+  impl_->claim_->measure(page);
+  impl_->processes_->measure(page);
+  impl_->failover_->measure(page);
   if (impl_->replicator_) impl_->replicator_->measure(page);
 }
 

@@ -101,7 +101,7 @@ void access_check(Service& service, CallKey call, std::string_view message) {
     const bool exists = question.user != auth::kAnonymousRole && tables.user(question.user) != nullptr;
     if (!exists && question.user != auth::kAnonymousRole) return service.fail(call, Error::UserNotFound);
     const std::string subject = exists ? auth::user_subject(question.user, 0) : "";
-    Verdict verdict = judge_rights(service.access().judge(), subject, question, service.loop().wall());
+    Verdict verdict = judge_rights(service.access().judge(), subject, question, service.access().now());
     const bool is_only_for_root = store::has_member_settings({.begin = question.key, .single = true}) &&
                                   question.verb == auth::Verb::Write &&
                                   service.client().view().feature_level >= store::kFeatureOfNarrowRights;

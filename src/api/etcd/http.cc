@@ -73,7 +73,7 @@ void finish(const HealthCheck& work) {
   Service& service = work.service;
   ++(work.failed ? service.counts().unhealthy : service.counts().healthy);
   if (work.failed) {
-    service.log().warn("health check {} failed:\n{}", work.path, work.report);
+    service.log().debug("health check {} failed:\n{}", work.path, work.report);
     return service.transport().answer(work.call, text_answer(503, work.report + "\n"));
   }
   service.transport().answer(work.call, text_answer(200, (work.verbose ? work.report : "") + "ok\n"));
@@ -144,7 +144,7 @@ bool start_checks(Service& service, CallKey call, const HttpTarget& target, std:
 void answer_health(Service& service, CallKey call, std::string reason) {
   ++(reason.empty() ? service.counts().healthy : service.counts().unhealthy);
   if (reason.empty()) return service.transport().answer(call, text_answer(200, R"({"health":"true","reason":""})"));
-  service.log().warn("health check /health failed: {}", reason);
+  service.log().debug("health check /health failed: {}", reason);
   std::ranges::replace(reason, '"', '\'');
   service.transport().answer(call,
                              text_answer(503, fmt::format("{{\"health\":\"false\",\"reason\":\"{}\"}}\n", reason)));

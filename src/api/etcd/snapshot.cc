@@ -104,9 +104,12 @@ class SnapshotCall final : public StreamHandler {
     CHECK(remaining_ == 0, "{} bytes of a snapshot of {} are missing", remaining_, container_->size());
     const auto digest = digest_.finish();
     respond({reinterpret_cast<const char*>(digest.data()), digest.size()});
-    // The commands of this project note their backups themselves, after they have checked the file.
+    // The commands of this project note their backups themselves, after they have checked the file. Other clients
+    // may fail to store what they have received.
     if (is_foreign_ && service_.client().view().leader != kNoMember) {
-      service_.client().propose(node::Caller::member(), store::BackupNote{.covered_ms = begun_.ms}, [](const auto&) {});
+      const bool may_say_so = service_.client().view().feature_level >= store::kFeatureOfDownloads;
+      const store::BackupNote note{.covered_ms = begun_.ms, .is_download = may_say_so};
+      service_.client().propose(node::Caller::member(), note, [](const auto&) {});
     }
     service_.transport().finish(call_, {});
   }

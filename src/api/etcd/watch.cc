@@ -79,7 +79,7 @@ WatchStream::WatchStream(Service& service, CallKey call)
   progress_interval_ = base + Duration(service.rng().below(static_cast<uint64_t>(base.count() / 10 + 1)));
   const auth::Token* const token = service.access().judge().tables().token(auth::accessor_of(subject()));
   if (token != nullptr && token->expires_at_ms != 0) {
-    expiry_.start(milliseconds(token->expires_at_ms - service.loop().wall().ms + 1), [this] { on_access(); });
+    expiry_.start(milliseconds(token->expires_at_ms - service.access().now().ms + 1), [this] { on_access(); });
   }
 }
 

@@ -1,12 +1,14 @@
 witan_module(
   NAME client/connection
-  SOURCES api.cc batcher.cc cache.cc channel.cc counter.cc election.cc followed_service.cc group.cc held_keys.cc
+  SOURCES reporter.cc
+          api.cc batcher.cc cache.cc channel.cc counter.cc election.cc followed_service.cc group.cc held_keys.cc
           listing.cc login.cc messages.cc picker.cc queue.cc range_follower.cc registration.cc registry.cc
           instance_set.cc
           service_index.cc session.cc table.cc watch.cc watch_stream.cc
           pager.cc rejections.cc server_version.cc state_proof.cc troubles.cc view_watch.cc releases.cc
           guarded_service.cc instance_file.cc denial.cc error_kind.cc resumption.cc connector.cc ping_schedule.cc
-  HEADERS api.h backoff.h cache.h channel.h counter.h election.h group.h listing.h login.h messages.h mutex.h queue.h
+  HEADERS reporter.h
+          api.h backoff.h cache.h channel.h counter.h election.h group.h listing.h login.h messages.h mutex.h queue.h
           followed_service.h held_keys.h picker.h registration.h registry.h instance_set.h service_index.h
           batcher.h names.h range_follower.h session.h slices.h table.h testing/fake_etcd.h watch.h watch_stream.h
           grpc_timeout.h pager.h rejections.h server_version.h state_proof.h troubles.h view_watch.h releases.h busy.h

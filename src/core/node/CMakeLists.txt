@@ -5,7 +5,8 @@ endif()
 
 witan_module(
   NAME core/node
-  SOURCES bootstrap.cc calls.cc data_directory.cc first_level.cc identity.cc membership.cc node.cc survivor.cc
+  SOURCES state/reporters.cc
+          bootstrap.cc calls.cc data_directory.cc first_level.cc identity.cc membership.cc node.cc survivor.cc
           api/local_client.cc
           consensus/change_requests.cc consensus/cluster_clock.cc consensus/consensus.cc consensus/leader_stats.cc
           consensus/leadership_transfer.cc consensus/log_end_query.cc consensus/log_writer.cc consensus/member_levels.cc
@@ -25,7 +26,8 @@ witan_module(
           founding/lineage.cc founding/start_check.cc founding/drill.cc address_file.cc
           consensus/inquiry.cc consensus/succession.cc consensus/vote_gate.cc consensus/seed_watch.cc
           consensus/leader_calls.cc consensus/progress_rules.cc consensus/progress_watch.cc
-  HEADERS bootstrap.h caller.h calls.h change_listener.h client.h data_directory.h first_level.h identity.h
+  HEADERS state/reporters.h
+          bootstrap.h caller.h calls.h change_listener.h client.h data_directory.h first_level.h identity.h
           member_change.h member_status.h membership.h node.h observer.h outcome.h requester.h state_client.h survivor.h
           api/local_client.h
           consensus/change_requests.h consensus/cluster_clock.h consensus/consensus.h consensus/leader_stats.h

@@ -54,6 +54,8 @@ struct CallFormat : MessageFormat {
     v.field(4, m.starting_cluster);
     v.field(5, m.starting_member);
     v.field(6, m.incarnation);
+    v.field(7, m.serving_cluster);
+    v.field(8, m.serving_at);
   }
   static void fields(auto& v, Is<Applicant> auto& m) {
     v.field(1, m.name);

@@ -114,6 +114,9 @@ struct Inquirer {
   uint64_t starting_cluster = 0;
   MemberId starting_member{};
   uint64_t incarnation = 0;
+  // A serving member that asks at its seeds has only these fields, so that another cluster there can ask back.
+  uint64_t serving_cluster = 0;
+  std::string serving_at{};
 };
 peer::Call whereabouts_call(const Inquirer& sender);
 Result<Inquirer> decode_inquirer(std::string_view bytes);

@@ -23,6 +23,9 @@ class NamingLog final : public LogSink {
 
   bool enabled(LogLevel level) const override { return sink_ != nullptr && sink_->enabled(level); }
   void write(LogLevel level, std::string_view module, std::string_view message) override;
+  void count_lasting_warning(std::string_view name, int change) override {
+    if (sink_ != nullptr) sink_->count_lasting_warning(name, change);
+  }
 
  private:
   LogSink* const sink_;

@@ -21,6 +21,7 @@
 #include "core/node/state/snapshots.h"
 #include "core/node/state/state_machine.h"
 #include "foundation/base/check.h"
+#include "foundation/base/lasting_warning.h"
 #include "foundation/base/planted.h"
 
 namespace witan::node {
@@ -76,6 +77,7 @@ struct Node::Core {
   Options options;
   Environment environment;
   Logger logger;
+  LastingWarning closed_port{logger, "port_closed"};
   NamingLog consensus_log{environment.log};
   NamingLog state_log{environment.log};
   std::unique_ptr<env::DirectoryLock> lock;
@@ -354,7 +356,8 @@ void Node::Core::assemble(raft::Initial initial, std::unique_ptr<store::Store> s
     consensus->measure(page);
     peers->measure(page);
   });
-  environment.metrics->add(environment.state_loop, [this](env::MetricPage& page) { state->measure(page); });
+  environment.metrics->add(environment.state_loop,
+                           [this](env::MetricPage& page) { state->measure(page, identity.cluster_id); });
 }
 
 void Node::Core::make_peers(Rng rng) {
@@ -432,6 +435,8 @@ void Node::send_token_uses(MemberId member, Blob uses, Duration timeout, Functio
   core_->consensus->call(member, CallKind::TokenUses, peer::Priority::Bulk, std::move(uses), timeout, std::move(done));
 }
 
+Duration Node::clock_error() const { return core_->consensus->clock_error(); }
+
 std::vector<MemberId> Node::other_members() const {
   std::vector<MemberId> others;
   for (const raft::Member& member : core_->consensus->configuration().members) {
@@ -455,7 +460,8 @@ Result<> Node::start() {
     const Result<> listening = core_->peers->listen(core_->options.peer_listen);
     if (!listening && !(core_->options.peer_port_optional && is_alone())) return listening.error();
     if (!listening) {
-      core_->logger.warn("the peer port stays closed, so no agent or server can join: {}", listening.error().message);
+      core_->closed_port.raise("the peer port stays closed, so no agent or server can join: {}",
+                               listening.error().message);
       core_->consensus->set_unreachable();
     }
   }

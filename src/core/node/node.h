@@ -173,6 +173,8 @@ class Node {
   bool is_alone() const;
   // The other members of that configuration, under the same rule.
   std::vector<MemberId> other_members() const;
+  // By how much the clocks of a majority are ahead of this member's (core C4). 0 for a few seconds, or if unknown.
+  Duration clock_error() const;
 
  private:
   struct Core;

@@ -55,6 +55,8 @@ struct PeerFormat : MessageFormat {
     v.field(13, m.sender.levels.limit);
     v.field(14, m.sender.levels.first);
     v.field(15, m.sender.clock_ms);
+    v.field(16, m.sender.report.knows_clocks);
+    v.field(17, m.sender.report.clock_error_ms);
     fields(v, m.message);
   }
   static void fields(auto& v, Is<raft::VoteRequest> auto& m) {

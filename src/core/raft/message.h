@@ -84,6 +84,9 @@ struct Report {
   bool needs_leader_for_quorum = false;  // the voters that the sender reaches are no quorum without its leader
   bool complains = false;                // lately, the sender could not exchange entries with its leader
   bool avoids_leading = false;
+  // On a leader: by how much the clocks of a majority are ahead of its own.
+  bool knows_clocks = false;
+  int64_t clock_error_ms = 0;
   friend bool operator==(const Report&, const Report&) = default;
 };
 

@@ -1,5 +1,6 @@
 #include "core/serving/refusing_port.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace witan::api {
@@ -48,9 +49,10 @@ void RefusingPort::open_listeners() {
       socket.listener = std::move(*listener);
       continue;
     }
-    log_.error("{}; trying again in a second", listener.error().message);
+    closed_.raise("{}; trying again each second", listener.error().message);
     timer_.start(seconds(1), [this] { open_listeners(); });
   }
+  if (std::ranges::all_of(sockets_, [](const Socket& one) { return one.listener != nullptr; })) closed_.end();
 }
 
 }  // namespace witan::api

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "core/serving/shared_targets.h"
+#include "foundation/base/lasting_warning.h"
 #include "foundation/base/log.h"
 #include "foundation/base/result.h"
 #include "foundation/env/loop.h"
@@ -51,6 +52,7 @@ class RefusingPort {
 
   env::Loop& loop_;
   const Logger log_;
+  LastingWarning closed_{log_, "port_closed", LogLevel::Error};
   std::vector<Socket> sockets_;
   std::optional<Instant> refused_at_;
   env::Timer timer_;

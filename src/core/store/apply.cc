@@ -311,7 +311,9 @@ class Applier {
     const bool names_history = note.history != 0 || note.new_history != 0;
     if (names_history && note.history != backups.history) return {.reason = Reason::VersionMismatch};
     if (note.new_history != 0) backups.history = note.new_history;
-    backups.covered = std::max(backups.covered, std::min(WallTime{note.covered_ms}, state_.largest_stamp));
+    const WallTime covered = std::min(WallTime{note.covered_ms}, state_.largest_stamp);
+    if (covered > backups.covered) backups.is_download = note.is_download && state_.level() >= kFeatureOfDownloads;
+    backups.covered = std::max(backups.covered, covered);
     return {};
   }
 

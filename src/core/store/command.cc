@@ -79,6 +79,7 @@ struct CommandFormat : MessageFormat {
     v.field(1, m.history);
     v.field(2, m.new_history);
     v.field(3, m.covered_ms);
+    v.field(4, m.is_download);
   }
   static void fields(auto& v, Is<RestoreStep> auto& m) {
     v.field(1, m.kind, RestoreStep::Kind::EndLeases);
@@ -259,6 +260,9 @@ bool names_quota(const Variant& what) {
 
 // The feature level that a member needs to apply the command (core C5).
 uint32_t feature_level_of(const Command& command) {
+  if (const auto* const note = std::get_if<BackupNote>(&command.body); note != nullptr && note->is_download) {
+    return kFeatureOfDownloads;
+  }
   if (const auto* const access = std::get_if<AccessChange>(&command.body)) {
     const std::optional<auth::Change> change = auth::decode_change(access->change);
     if (change && uses_grants(change->put)) return kFeatureOfGrants;

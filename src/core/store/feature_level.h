@@ -43,7 +43,9 @@ inline constexpr uint32_t kFeatureOfDenials = 11;
 // The further credentials of `witan grant`, the roles for backups and compaction, and the end of the renewals of a
 // revoked user's ZooKeeper sessions (core C6a, L6b).
 inline constexpr uint32_t kFeatureOfGrants = 12;
-inline constexpr uint32_t kFeatureLevel = 12;  // the highest level that this program supports
+// The record of the backups says whether the newest one is an unconfirmed download (core B8).
+inline constexpr uint32_t kFeatureOfDownloads = 13;
+inline constexpr uint32_t kFeatureLevel = 13;  // the highest level that this program supports
 
 // A mark is the entry that states a level: the command Nothing with that level in its header. So a program without
 // marks accepts the mark of a level that it supports, and stops at a higher one. The first mark of a log states the

@@ -55,6 +55,7 @@ struct BackupNote {
   uint64_t history = 0;
   uint64_t new_history = 0;  // replaces `history`, which must then be the present one even if it is 0
   int64_t covered_ms = 0;    // a backup has all writes up to this time; at most the stamp counts
+  bool is_download = false;  // the client does not confirm that it has stored the backup
 };
 
 }  // namespace witan::store

@@ -228,6 +228,7 @@ bool SnapshotDecoder::Progress::read_position(std::string_view body) {
       case 13: state->znode_history_since = Revision(r.sint()); break;
       case 14: state->backups.history = r.uint(); break;
       case 15: state->backups.covered = WallTime{r.sint()}; break;
+      case 16: state->backups.is_download = r.uint() != 0; break;
       case 30: state->restore.plan.jump_above = Revision(r.sint()); break;
       case 31: state->restore.plan.hold_ms = r.sint(); break;
       case 32: state->restore.skipped.add({.before = Revision(r.sint())}); break;

@@ -114,6 +114,7 @@ struct SnapshotEncoder::Progress {
       w.sint(13, state.znode_history_since.value);
       w.uint(14, state.backups.history);
       w.sint(15, state.backups.covered.ms);
+      w.uint(16, state.backups.is_download ? 1 : 0);
     });
   }
 

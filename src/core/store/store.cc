@@ -70,6 +70,7 @@ Digest Store::digest() const {
   if (s.backups.history != 0 || s.backups.covered.ms != 0) {
     settings.number(uint64_t{4}).number(s.backups.history).number(s.backups.covered.ms);
   }
+  if (s.backups.is_download) settings.number(uint64_t{5});
   if (s.restore.plan.holds_writes()) settings.number(uint64_t{30}).number(s.restore.plan.hold_ms);
   sum.add(settings.value());
   return sum.value();

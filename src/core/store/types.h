@@ -159,8 +159,9 @@ struct ReadSize {
 
 // The replicated facts about the backups of a cluster (core B2). A restored or recovered cluster starts without them.
 struct BackupRecord {
-  uint64_t history = 0;  // a random number, which the first archiver chooses
-  WallTime covered;      // the newest backup has all writes up to this time; 0: no backup is known
+  uint64_t history = 0;      // a random number, which the first archiver chooses
+  WallTime covered;          // the newest backup has all writes up to this time; 0: no backup is known
+  bool is_download = false;  // of the newest backup; see BackupNote
 };
 
 }  // namespace witan::store

@@ -1,8 +1,10 @@
 witan_module(
   NAME foundation/base
-  SOURCES blob.cc chain.cc check.cc coding.cc crc32c.cc digest.cc json.cc log.cc planted.cc
+  SOURCES lasting_warning.cc
+          blob.cc chain.cc check.cc coding.cc crc32c.cc digest.cc json.cc log.cc planted.cc
           printable.cc result.cc rng.cc utf8.cc x509.cc
-  HEADERS blob.h chain.h check.h coding.h crc32c.h credential_uri.h digest.h function.h fuzz_input.h guard.h json.h
+  HEADERS lasting_warning.h
+          blob.h chain.h check.h coding.h crc32c.h credential_uri.h digest.h function.h fuzz_input.h guard.h json.h
           log.h member_id.h
           message_codec.h planted.h printable.h result.h rng.h strong.h time.h utf8.h openssl_pointer.h x509.h text.h
           refusal_log.h shell_word.h

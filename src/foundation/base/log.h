@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -21,6 +22,9 @@ class LogSink {
   virtual bool enabled(LogLevel level) const = 0;
   // `module` names the module that logs: "raft", "wal". `message` is one sentence without a final newline.
   virtual void write(LogLevel level, std::string_view module, std::string_view message) = 0;
+  // The warnings that are raised now (lasting_warning.h). `change` is 1 or -1. A sink may ignore them.
+  virtual void count_lasting_warning(std::string_view /*name*/, int /*change*/) {}
+  virtual std::set<std::string> lasting_warnings() const { return {}; }
 };
 
 // Writes the log lines of one module to a sink. A default-constructed Logger discards them. The sink must outlive the
@@ -47,6 +51,14 @@ class Logger {
   template <class... Args>
   void error(fmt::format_string<Args...> format, Args&&... args) const {
     write(LogLevel::Error, format, fmt::make_format_args(args...));
+  }
+
+  void count_lasting_warning(std::string_view name, int change) const {
+    if (sink_ != nullptr) sink_->count_lasting_warning(name, change);
+  }
+  // Those of the whole process, by name.
+  std::set<std::string> lasting_warnings() const {
+    return sink_ == nullptr ? std::set<std::string>() : sink_->lasting_warnings();
   }
 
  private:

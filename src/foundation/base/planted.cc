@@ -150,6 +150,12 @@ constexpr std::array kBugs = {
             "A member without a leader keeps the connections of its clients."},
     BugInfo{Bug::HangingDiskKeepsClients, "hanging-disk-keeps-clients",
             "A member that falls behind because its disk hangs keeps the connections of its clients."},
+    BugInfo{Bug::LostDirectoryUnnoticed, "lost-directory-unnoticed",
+            "A member whose data directory was deleted or replaced goes on writing to the files that it has open."},
+    BugInfo{Bug::OnlyOldSiteSeesBoth, "only-old-site-sees-both",
+            "A cluster does not report another one that has it at its seeds, as after a restore at a second site."},
+    BugInfo{Bug::DatacenterNotCompared, "datacenter-not-compared",
+            "A member that has restarted without the settings of its datacenter serves as the primary datacenter."},
 };
 
 }  // namespace

@@ -86,6 +86,9 @@ enum class Bug : uint8_t {
   LeaderJudgedByHeartbeats,
   CutOffMemberKeepsClients,
   HangingDiskKeepsClients,
+  LostDirectoryUnnoticed,
+  OnlyOldSiteSeesBoth,
+  DatacenterNotCompared,
 };
 
 struct BugInfo {

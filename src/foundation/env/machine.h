@@ -21,6 +21,7 @@ struct MachineStats {
   WallTime started;              // 0 means unknown
   int64_t disk_free_bytes = -1;  // of the file system with the log
   int64_t disk_bytes = -1;
+  int64_t free_inodes = -1;
 };
 
 class Machine {

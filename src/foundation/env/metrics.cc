@@ -20,6 +20,8 @@ constexpr Metric kLogBytes{"witan_disk_log_bytes", MetricKind::Gauge, "Bytes of 
 constexpr Metric kSnapshotBytes{"witan_disk_snapshot_bytes", MetricKind::Gauge, "Bytes of the snapshots on disk."};
 constexpr Metric kDiskFree{"witan_disk_free_bytes", MetricKind::Gauge, "Free bytes of the file system with the log."};
 constexpr Metric kDiskSize{"witan_disk_size_bytes", MetricKind::Gauge, "Size of the file system with the log."};
+constexpr Metric kFreeInodes{"witan_disk_free_inodes", MetricKind::Gauge,
+                             "Free inodes of the file system with the log, if that file system limits them."};
 
 double in_seconds(Duration duration) { return std::chrono::duration<double>(duration).count(); }
 
@@ -35,6 +37,7 @@ void describe(const MachineStats& stats, MetricPage& page) {
   add(kSnapshotBytes, stats.snapshot_bytes);
   add(kDiskFree, stats.disk_free_bytes);
   add(kDiskSize, stats.disk_bytes);
+  add(kFreeInodes, stats.free_inodes);
   if (stats.processor_ms >= 0) page.add(kProcessor, static_cast<double>(stats.processor_ms) / 1000);
   if (stats.started.ms > 0) page.add(kStarted, static_cast<double>(stats.started.ms) / 1000);
 }
@@ -197,7 +200,10 @@ void Metrics::gather(Loop& home, Function<void(MetricPage)> done) const {
   // `gathering` is used on `home` only.
   auto gathering = std::make_shared<Gathering>();
   gathering->left = sources_.size() + 1;
-  gathering->done = std::move(done);
+  gathering->done = [derive = derive_, done = std::move(done)](MetricPage page) mutable {
+    if (derive) derive(page);
+    done(std::move(page));
+  };
   for (const auto& source : sources_) {
     source->loop->post([source, home = &home, gathering]() mutable {
       MetricPage part;

@@ -5,11 +5,13 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "foundation/base/function.h"
@@ -90,6 +92,10 @@ class Metrics {
   // outlive every gather(). All calls of add() come before the first gather().
   void add(Loop& loop, Function<void(MetricPage&)> measure);
 
+  // `derive` adds metrics that follow from the complete page. It runs on the home loop of each gather(), so it must be
+  // thread-safe. Comes before the first gather().
+  void set_derived(std::function<void(MetricPage&)> derive) { derive_ = std::move(derive); }
+
   // Measures everything and calls `done` on `home` later. Called on the thread of `home`, which may be any loop.
   void gather(Loop& home, Function<void(MetricPage)> done) const;
 
@@ -100,6 +106,7 @@ class Metrics {
   };
   std::vector<std::shared_ptr<Source>> sources_;
   Machine* machine_;
+  std::function<void(MetricPage&)> derive_;  // may be null
 };
 
 }  // namespace witan::env

@@ -70,16 +70,15 @@ void LineFile::write_waiting() {
   if (lost > 0) text += gap_(lost) + '\n';
   if (text.empty()) return;
   // The failed write may have left an incomplete line.
-  if (failing_) text.insert(0, "\n");
+  if (failure_.is_raised()) text.insert(0, "\n");
   Result<> written = reopen_if_moved();
   for (std::string_view rest = text; written && !rest.empty();) {
     const ssize_t bytes = ::write(descriptor_, rest.data(), rest.size());
     if (bytes < 0 && errno != EINTR) written = error_of_line_file(path_);
     if (bytes > 0) rest.remove_prefix(static_cast<size_t>(bytes));
   }
-  if (!written && !failing_) log_.error("{}; lines are lost until that works again", written.error().message);
-  failing_ = !written;
-  if (written) return;
+  if (written) return failure_.end();
+  failure_.raise("{}; lines are lost until that works again", written.error().message);
   lock.lock();
   lost_ += lost + lines;
 }

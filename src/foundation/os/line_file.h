@@ -8,6 +8,7 @@
 #include <mutex>
 #include <string>
 
+#include "foundation/base/lasting_warning.h"
 #include "foundation/base/log.h"
 #include "foundation/base/result.h"
 #include "foundation/os/loop.h"
@@ -39,7 +40,8 @@ class LineFile {
   const Gap gap_;
   const Logger log_;
   int descriptor_ = -1;
-  bool failing_ = false;  // the last write has failed, perhaps within a line
+  // The last write has failed, perhaps within a line.
+  LastingWarning failure_{log_, "audit_log_lost", LogLevel::Error};
 
   std::mutex mutex_;
   std::string waiting_;

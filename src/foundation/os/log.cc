@@ -1,7 +1,9 @@
 #include "foundation/os/log.h"
 
 #include <array>
+#include <atomic>
 #include <mutex>
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
@@ -31,16 +33,18 @@ class FileSink final : public spdlog::sinks::base_sink<std::mutex> {
  public:
   explicit FileSink(std::FILE* file) : file_(file) {}
 
+  bool is_failing() const { return is_failing_; }
+
  private:
   void sink_it_(const spdlog::details::log_msg& line) override {
     spdlog::memory_buf_t text;
     formatter_->format(line, text);
-    // A failed write is ignored, because there is no other place to report it.
-    [[maybe_unused]] const size_t written = std::fwrite(text.data(), 1, text.size(), file_);
+    is_failing_ = std::fwrite(text.data(), 1, text.size(), file_) != text.size() || std::fflush(file_) != 0;
   }
-  void flush_() override { std::fflush(file_); }
+  void flush_() override {}
 
   std::FILE* file_;
+  std::atomic<bool> is_failing_ = false;  // the last line was not written
 };
 
 // Writes the level: padded capitals in text, lower case in JSON. spdlog's %l would write "warning" and "critical".
@@ -73,9 +77,10 @@ std::string json_payload(std::string_view module, std::string_view message) {
 class SpdlogSink final : public LogSink {
  public:
   explicit SpdlogSink(const LogOptions& options)
-      : format_(options.format), level_(options.level),
+      : format_(options.format), level_(options.level), most_waiting_(options.waiting_lines),
+        file_(std::make_shared<FileSink>(options.to)),
         pool_(std::make_shared<spdlog::details::thread_pool>(options.waiting_lines, 1)),
-        logger_(std::make_shared<spdlog::async_logger>("witan", std::make_shared<FileSink>(options.to), pool_,
+        logger_(std::make_shared<spdlog::async_logger>("witan", file_, pool_,
                                                        spdlog::async_overflow_policy::overrun_oldest)) {
     auto formatter = std::make_unique<spdlog::pattern_formatter>(spdlog::pattern_time_type::utc, "\n");
     formatter->add_flag<LevelWord>('*', format_);
@@ -83,7 +88,6 @@ class SpdlogSink final : public LogSink {
                                                       : "%Y-%m-%dT%H:%M:%S.%eZ %* %v");
     logger_->set_formatter(std::move(formatter));
     logger_->set_level(level_of(level_));
-    logger_->flush_on(spdlog::level::debug);
   }
 
   bool enabled(LogLevel level) const override { return level >= level_; }
@@ -94,9 +98,30 @@ class SpdlogSink final : public LogSink {
     logger_->log(level_of(level), spdlog::string_view_t(payload.data(), payload.size()));
   }
 
+  void count_lasting_warning(std::string_view name, int change) override {
+    const std::scoped_lock lock(mutex_);
+    if (change > 0) {
+      lasting_.emplace(name);
+    } else {
+      lasting_.erase(lasting_.find(std::string(name)));
+    }
+  }
+
+  std::set<std::string> lasting_warnings() const override {
+    const std::scoped_lock lock(mutex_);
+    std::set<std::string> names(lasting_.begin(), lasting_.end());
+    // This warning has no line, because the log is what fails.
+    if (file_->is_failing() || pool_->queue_size() >= most_waiting_) names.emplace("log_lost");
+    return names;
+  }
+
  private:
   const LogFormat format_;
   const LogLevel level_;
+  const size_t most_waiting_;
+  mutable std::mutex mutex_;            // for lasting_
+  std::multiset<std::string> lasting_;  // a name for each raised warning
+  std::shared_ptr<FileSink> file_;
   std::shared_ptr<spdlog::details::thread_pool> pool_;
   std::shared_ptr<spdlog::async_logger> logger_;
 };

@@ -5,6 +5,7 @@
 #include <sys/random.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 #include <ctime>
@@ -132,6 +133,12 @@ WallTime process_started() {
   return {};
 }
 
+// A file system that makes its inodes on demand reports a total of 0.
+int64_t free_inodes(const std::string& path) {
+  struct statvfs system = {};
+  return ::statvfs(path.c_str(), &system) == 0 && system.f_files > 0 ? static_cast<int64_t>(system.f_favail) : -1;
+}
+
 }  // namespace
 
 Host describe_host() {
@@ -177,7 +184,8 @@ void Machine::measure(env::Loop& home, Function<void(env::MachineStats)> done) {
                                       .processor_ms = processor_ms(),
                                       .started = process_started(),
                                       .disk_free_bytes = static_cast<int64_t>(space.available),
-                                      .disk_bytes = static_cast<int64_t>(space.capacity)};
+                                      .disk_bytes = static_cast<int64_t>(space.capacity),
+                                      .free_inodes = free_inodes(directories_.log)};
         home->post([done = std::move(done), stats]() mutable { done(stats); });
       },
       Task());

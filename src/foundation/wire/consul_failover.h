@@ -10,6 +10,9 @@ namespace witan::wire {
 
 // In the answer of a query without instances: the datacenters that have not answered, separated by commas.
 inline constexpr std::string_view kUnreachableHeader = "x-witan-unreachable";
+// Follows the name of a datacenter that has denied the query. Its last known instances must not stay in use, so
+// has_missed_datacenter() is false for it.
+inline constexpr std::string_view kDeniedMark = " (denied)";
 
 // Whether the answer says nothing about `datacenter`, so that the last known instances of that datacenter stay in use.
 inline bool has_missed_datacenter(const Http1Answer& answer, const std::string& datacenter) {

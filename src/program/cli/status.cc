@@ -44,18 +44,11 @@ std::string notes_on(const ClusterStatus& cluster) {
   if (const auto names = health::members_with_unreported_links(cluster); !names.empty()) {
     out += printable(fmt::format("not checked, because not reported: the links of {}", fmt::join(names, ", "))) + '\n';
   }
-  if (const auto names = health::possible_founders(cluster); !names.empty()) {
-    out += printable(fmt::format(
-               "{} may found a new cluster after a loss of the disks: add --may-found false (Helm: mayFound=false)",
-               fmt::join(names, ", "))) +
-           '\n';
-  }
   if (const std::optional<int64_t> age = cluster.backup_age_s()) {
     out +=
         fmt::format("the newest backup is {} old\n", wire::duration_text(seconds(std::min<int64_t>(*age, INT32_MAX))));
-  } else if (!cluster.backup_known().value_or(true)) {
-    out += "there is no backup yet since the founding or restore: run `witan archive` or `witan backup`\n";
   }
+  for (const std::string& note : health::notes_of(cluster)) out += printable(note) + '\n';
   return out;
 }
 
@@ -101,11 +94,11 @@ std::string text_of(const ClusterStatus& cluster) {
     rows.push_back(std::move(row));
   }
   out += table(rows) + "\n" + notes_on(cluster);
-  switch (condition_of(cluster)) {
-    case Condition::Healthy: out += "healthy\n"; break;
-    case Condition::NotServing: out += "NOT SERVING\n"; break;
-    case Condition::Degraded: out += "DEGRADED: the cluster serves its clients, but\n"; break;
-    case Condition::Unknown: out += "UNKNOWN: only a part of the cluster could be seen\n"; break;
+  switch (verdict_of(cluster)) {
+    case Verdict::Healthy: out += "healthy\n"; break;
+    case Verdict::NotServing: out += "NOT SERVING\n"; break;
+    case Verdict::Degraded: out += "DEGRADED: the cluster serves its clients, but\n"; break;
+    case Verdict::Unknown: out += "UNKNOWN: only a part of the cluster could be seen\n"; break;
   }
   for (const std::string& problem : problems_of(cluster)) out += fmt::format("  {}\n", printable(problem));
   for (const std::string& step : advice_for(cluster)) out += fmt::format("to do: {}\n", printable(step));

@@ -8,13 +8,13 @@
 #include "foundation/env/address.h"
 #include "foundation/os/boot_time.h"
 #include "foundation/os/tls_client.h"
-#include "services/status/cluster_status.h"
+#include "services/status/verdict.h"
 
 namespace witan::cli {
 
 using health::ClusterStatus;
-using health::Condition;
 using health::MemberStatus;
+using health::Verdict;
 
 // The state and the problems as text, in complete lines.
 std::string text_of(const ClusterStatus& cluster);

@@ -59,21 +59,21 @@ TEST(StatusTest, EachProblemIsReportedOnceWithTheMembersName) {
 
 TEST(StatusTest, ExitCodesTellADegradedClusterFromOneThatDoesNotServe) {
   ClusterStatus cluster = three();
-  EXPECT_EQ(condition_of(cluster), Condition::Healthy);
+  EXPECT_EQ(verdict_of(cluster), Verdict::Healthy);
   cluster.members[2].error = "connection refused";
-  EXPECT_EQ(condition_of(cluster), Condition::Degraded);
+  EXPECT_EQ(verdict_of(cluster), Verdict::Degraded);
   EXPECT_THAT(text_of(cluster), HasSubstr("DEGRADED: the cluster serves its clients, but\n  n3 does not answer: "));
 
   // A leader that has just lost its majority still says that it leads.
   for (size_t i : {0, 1}) cluster.members[i].refusal = "no answer within 2 s";
-  EXPECT_EQ(condition_of(cluster), Condition::NotServing);
+  EXPECT_EQ(verdict_of(cluster), Verdict::NotServing);
   EXPECT_THAT(problems_of(cluster), ::testing::Contains("n2 does not answer reads: no answer within 2 s"));
   EXPECT_THAT(json_of(cluster), HasSubstr(R"("healthy":false,"serving":false)"));
 
   cluster = three();
   cluster.members[0].errors = {"memberID:1 alarm:NOSPACE"};
-  EXPECT_EQ(condition_of(cluster), Condition::NotServing) << "writes are refused";
-  EXPECT_EQ(condition_of(ClusterStatus()), Condition::NotServing);
+  EXPECT_EQ(verdict_of(cluster), Verdict::NotServing) << "writes are refused";
+  EXPECT_EQ(verdict_of(ClusterStatus()), Verdict::NotServing);
 }
 
 TEST(StatusTest, MissingBackupIsNamedBeforeTheVerdict) {

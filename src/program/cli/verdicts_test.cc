@@ -84,14 +84,14 @@ int check_status_at_each_member(FaultyCluster& cluster, const Faults& faults) {
     const ClusterStatus status = status_at(cluster, asked);
     const bool works = cluster.accepts_write(seconds(1));
     SCOPED_TRACE(fmt::format("status at n{}:\n{}", asked, text_of(status)));
-    const Condition condition = condition_of(status);
-    EXPECT_EQ(condition == Condition::Healthy, faults.affected.empty());
+    const Verdict condition = verdict_of(status);
+    EXPECT_EQ(condition == Verdict::Healthy, faults.affected.empty());
     if (faults.silent.contains(asked)) continue;
     EXPECT_EQ(status.members.size(), cluster.size());
     survived = std::max(survived, status.failures_survived());
     // The truth is ambiguous if it has changed during the command. A hidden member may be the one that serves.
     if (works != worked_before || (works && faults.hides_members)) continue;
-    EXPECT_EQ(condition != Condition::NotServing, works);
+    EXPECT_EQ(condition != Verdict::NotServing, works);
   }
   return survived;
 }
@@ -147,17 +147,17 @@ TEST(Verdicts, LeaderCannotStopFromTheMomentInWhichItsFollowersLoseTheirLink) {
   EXPECT_THAT(obstacle_at(cluster, leader, leader), HasSubstr("unable to elect a leader"));
   EXPECT_EQ(obstacle_at(cluster, leader, follower), "");
   cluster.pause(kDetection);
-  EXPECT_EQ(condition_of(status_at(cluster, leader)), Condition::Degraded);
+  EXPECT_EQ(verdict_of(status_at(cluster, leader)), Verdict::Degraded);
   EXPECT_EQ(status_at(cluster, leader).failures_survived(), 0);
   cluster.network().unblock_all();
   cluster.pause(seconds(2));
-  EXPECT_EQ(condition_of(status_at(cluster, leader)), Condition::Healthy);
+  EXPECT_EQ(verdict_of(status_at(cluster, leader)), Verdict::Healthy);
 }
 
 TEST(Verdicts, SpareAndLearnerNoticeTheDeathOfAllVoters) {
   FaultyCluster cluster(3, 1);
   for (const MachineId voter : {1U, 2U, 3U}) cluster.kill(voter);
-  for (const MachineId asked : {4U, 5U}) EXPECT_EQ(condition_of(status_at(cluster, asked)), Condition::NotServing);
+  for (const MachineId asked : {4U, 5U}) EXPECT_EQ(verdict_of(status_at(cluster, asked)), Verdict::NotServing);
   EXPECT_THAT(text_of(status_at(cluster, 4)), HasSubstr("n4 has no leader\n  n5 has no leader"));
 }
 

@@ -29,6 +29,7 @@
 #include "program/settings/zoo_own_host.h"
 #include "program/settings/zoo_reading.h"
 #include "program/settings/zoo_script_properties.h"
+#include "services/status/condition.h"
 
 namespace witan::server {
 namespace {
@@ -513,6 +514,7 @@ Invocation print_version(const CLI::App& command) {
 struct StatusArguments {
   ConnectionFlags connection;
   bool json = false;
+  bool conditions = false;
 };
 
 CLI::App* declare_status(CLI::App& app, StatusArguments& arguments) {
@@ -523,10 +525,12 @@ CLI::App* declare_status(CLI::App& app, StatusArguments& arguments) {
       "stops writes.");
   arguments.connection.declare(*status, ConnectionFlags::Timeout::OnlyFlag);
   status->add_flag("--json", arguments.json, "print one line of JSON");
+  status->add_flag("--conditions", arguments.conditions, "only list all that this command can report, as JSON");
   return status;
 }
 
 Invocation show_status(const StatusArguments& arguments, const config::ConfigSources& sources) {
+  if (arguments.conditions) return {.text = health::conditions_json()};
   const Result<cli::Connection> connection = arguments.connection.read(sources.environment);
   if (!connection) return usage_error(one_line(connection.error().message));
   const os::CertificateFiles files{connection->options.cacert, connection->options.cert, connection->options.key};

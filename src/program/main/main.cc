@@ -126,7 +126,7 @@ int show_status(const ShowStatus& options) {
   cli::print_output(options.json ? health::json_of(cluster) : cli::text_of(cluster));
   std::fflush(stdout);
   if (cluster.id == 0 && !options.json) cli::print_advice(cli::advice_for_silence(options.connection));
-  return static_cast<int>(health::condition_of(cluster));
+  return static_cast<int>(health::verdict_of(cluster));
 }
 
 int make_key(const MakeKey& options) {

@@ -34,9 +34,9 @@ void CertificateWatcher::reload() {
 }
 
 void CertificateWatcher::reload(const Watched& one, WallTime now) {
-  if (const Result<> done = one.credentials->reload(); !done) {
-    return log_.warn("the old certificates for {} stay in use: {}", one.use, done.error().message);
-  }
+  const Result<> done = one.credentials->reload();
+  failures_.try_emplace(&one - watched_.data(), log_, "certificates_not_reloaded").first->second.set_raised(!done);
+  if (!done) return log_.warn("the old certificates for {} stay in use: {}", one.use, done.error().message);
   log_.info("reloaded the certificates for {}", one.use);
   warn_if_expired(one, now);
 }

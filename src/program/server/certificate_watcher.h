@@ -1,11 +1,14 @@
 // CertificateWatcher: reloads the certificates of a process when their files change, and measures their expiry.
 #pragma once
 
+#include <cstddef>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "foundation/base/lasting_warning.h"
 #include "foundation/base/log.h"
 #include "foundation/env/metrics.h"
 #include "foundation/os/loop.h"
@@ -38,6 +41,7 @@ class CertificateWatcher {
 
   const std::vector<Watched> watched_;
   const Logger log_;
+  std::map<std::ptrdiff_t, LastingWarning> failures_;  // by the index in watched_; used on the thread
   std::optional<os::LoopThread> thread_;
 };
 

@@ -11,6 +11,7 @@
 #include "api/consul/federation/replicator.h"
 #include "core/node/ports/remote.h"
 #include "program/server/cluster_file_metrics.h"
+#include "program/settings/shared_settings.h"
 
 namespace witan::server {
 namespace {
@@ -53,6 +54,13 @@ void measure_peer_ports(const config::Config& config, env::MetricPage& page) {
   }
 }
 
+void measure_plain_ports(const config::Config& config, env::MetricPage& page) {
+  static constexpr env::Metric kPlain{"witan_serves_plain_clients", env::MetricKind::Gauge,
+                                      "1 if a member with TLS also has --allow-plain-clients or --plain-ports."};
+  const bool has_exception = config.tls.clients.accepts_plain || !config.tls.plain_ports.empty();
+  page.add(kPlain, !config.tls.clients.files.certificate.empty() && has_exception ? 1 : 0);
+}
+
 }  // namespace
 
 // The callbacks for the console's loop are posted only when they are called, because the node outlives that loop.
@@ -70,6 +78,8 @@ void MemberConsole::start(node::Node& node, ApiLoop& loop, const Shared& shared)
   loop_ = &loop.loop();
   shared.metrics.add(consensus_, [this](env::MetricPage& page) { measure_peer_ports(config_, page); });
   shared.metrics.add(consensus_, [file = cluster_file_metrics(config_)](env::MetricPage& page) { page.add(file); });
+  shared.metrics.add(consensus_, [this](env::MetricPage& page) { measure_plain_ports(config_, page); });
+  shared.metrics.add(consensus_, [all = config::shared_settings_of(config_)](env::MetricPage& page) { page.add(all); });
   const bool has_port = config_.etcd_listen && !config_.etcd_advertise.empty();
   console::Options options{.endpoint = has_port ? config_.etcd_advertise.front().text() : "",
                            .hosts = console_hosts_of(config_),

@@ -8,8 +8,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "foundation/base/crc32c.h"
 #include "foundation/os/input_file.h"
 #include "program/settings/cluster_file.h"
+#include "program/settings/shared_settings.h"
 
 namespace witan::server {
 namespace {
@@ -43,6 +45,7 @@ void MembersFile::read_later() {
 // A list counts when it was read twice, because the half of a file that is being written is a valid list, too.
 void MembersFile::on_read(const Result<std::set<std::string>>& names) {
   read_later();
+  unreadable_.set_raised(!names);
   if (names && *names != last_read_) {
     last_read_ = *names;
     return;
@@ -52,7 +55,14 @@ void MembersFile::on_read(const Result<std::set<std::string>>& names) {
   logged_ = state;
   if (!names) return log_.warn("the members file {} changes nothing: {}", path_, state);
   log_.info("the wanted members are {}", state);
-  node_.set_wanted(*names);
+  wanted_ = *names;
+  node_.set_wanted(wanted_);
+}
+
+// The metrics need no user, so they have a checksum in place of the names.
+void MembersFile::measure(env::MetricPage& page) const {
+  const std::string names = fmt::format("{}", fmt::join(wanted_, ","));
+  config::add_shared_setting(page, "members-file", fmt::format("the list {:08x}", crc32c(names)));
 }
 
 }  // namespace witan::server

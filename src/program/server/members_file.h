@@ -7,7 +7,9 @@
 
 #include "core/node/node.h"
 #include "foundation/base/guard.h"
+#include "foundation/base/lasting_warning.h"
 #include "foundation/base/log.h"
+#include "foundation/env/metrics.h"
 #include "foundation/env/timer.h"
 #include "foundation/os/worker.h"
 
@@ -18,6 +20,8 @@ class MembersFile {
  public:
   MembersFile(std::string path, env::Loop& loop, node::Node& node, Logger log);
 
+  void measure(env::MetricPage& page) const;
+
  private:
   void read_later();
   void on_read(const Result<std::set<std::string>>& names);
@@ -27,6 +31,8 @@ class MembersFile {
   const Logger log_;
   std::set<std::string> last_read_;
   std::string logged_;
+  std::set<std::string> wanted_;  // as the node knows them
+  LastingWarning unreadable_{log_, "members_file_unreadable"};
   env::Timer timer_;
   os::Worker worker_;  // a hanging file must delay no write of the log
   Guard guard_;

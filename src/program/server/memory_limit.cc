@@ -3,7 +3,7 @@
 #include <optional>
 
 #include "foundation/os/memory.h"
-#include "services/status/setting_warnings.h"
+#include "services/status/rules.h"
 
 namespace witan::server {
 

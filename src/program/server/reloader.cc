@@ -47,20 +47,23 @@ void Reloader::set_watches(const config::Config& config) {
 }
 
 void Reloader::reload(Done done) {
-  auto report = [log = log_, done = std::move(done)](Result<> result) mutable {
+  auto report = [this, done = std::move(done)](Result<> result) mutable {
     if (result) {
-      log.info("reloaded the services, checks, node metadata and watches; other settings need a restart");
+      log_.info("reloaded the services, checks, node metadata and watches; other settings need a restart");
     } else {
-      log.error("the reload failed: {}", result.error().message);
+      log_.error("the reload failed: {}", result.error().message);
     }
     if (done) done(std::move(result));
   };
   Result<config::Config> fresh = config_.reread();
+  unread_.set_raised(!fresh);
   if (!fresh) return report(fail(fresh.error().code, fresh.error().message + "; nothing was changed"));
   const auto read = std::make_shared<const config::Config>(std::move(*fresh));
   reconfigure_(read->consul.options.definitions,
                guard_.wrap([this, read, report = std::move(report)](Result<> result) mutable {
-                 if (result || result.error().code != Code::Invalid) set_watches(*read);
+                 const bool is_refused = !result && result.error().code == Code::Invalid;
+                 unread_.set_raised(is_refused);
+                 if (!is_refused) set_watches(*read);
                  report(std::move(result));
                }));
 }

@@ -6,6 +6,7 @@
 
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
+#include "foundation/base/lasting_warning.h"
 #include "foundation/base/log.h"
 #include "program/server/process.h"
 #include "program/settings/config.h"
@@ -34,6 +35,7 @@ class Reloader {
   const config::Config& config_;
   Reconfigure reconfigure_;
   const Logger log_;
+  LastingWarning unread_{log_, "definitions_not_loaded"};
   std::optional<watches::WatchRunner> watches_;  // none without an HTTP port
   Guard guard_;
 };

@@ -62,6 +62,7 @@
 #include "program/server/version.h"
 #include "program/server/zookeeper_info.h"
 #include "program/settings/zoo_reading.h"
+#include "services/status/own_conditions.h"
 
 namespace witan::server {
 namespace {
@@ -227,7 +228,11 @@ int MemberProcess::fail_with(const Error& error) {
 int MemberProcess::run(const BackupReader& read_backup) {
   log_.info("witan {} ({}): member {} in {}", kVersion, kCommit, config_.name, config_.data_dir);
   for (const std::string& warning : loopback_warnings(config_)) log_.warn("{}", warning);
+  metrics_.set_derived(std::bind_front(health::add_own_conditions, log_));
   metrics_.add(loop_, measure_version);
+  metrics_.add(loop_, [this](env::MetricPage& page) {
+    if (members_file_) members_file_->measure(page);
+  });
   metrics_.add(loop_, [this](env::MetricPage& page) { pool_.measure(page); });
   metrics_.add(loop_, [this](env::MetricPage& page) { networks_.certificates().measure(page); });
   for (const std::string& warning : config_.warnings) log_.warn("{}", warning);

@@ -17,27 +17,35 @@ constexpr Duration kExchangeTimeout = seconds(1);
 }  // namespace
 
 TokenExchange::TokenExchange(env::Loop& loop, node::Node& node, const api::AccessOptions& options)
-    : loop_(loop), node_(node), uses_(*options.token_uses),
-      interval_(std::min(options.token_ttl / kExchangesInTtl, kLongestExchangeInterval)), timer_(loop) {
+    : loop_(loop), node_(node), uses_(*options.token_uses), time_(*options.time),
+      interval_(std::min(options.token_ttl / kExchangesInTtl, kLongestExchangeInterval)), timer_(loop),
+      clock_timer_(loop) {
   node.on_token_uses([this](MemberId from, std::string_view bytes) {
     refusing_.erase(from);
-    Blob own(uses_.encode(loop_.wall()));
-    uses_.merge(bytes, loop_.wall());
+    Blob own(uses_.encode(now()));
+    uses_.merge(bytes, now());
     return own;
   });
 }
 
+void TokenExchange::follow_clock() {
+  constexpr Duration kClockInterval = milliseconds(500);
+  time_.set_clock_error(node_.clock_error());
+  clock_timer_.start(kClockInterval, [this] { follow_clock(); });
+}
+
 void TokenExchange::start(Task informed) {
+  follow_clock();  // at once, because the first clients are about to log in
   schedule();
   if (node_.other_members().empty()) return informed();
   informed_ = std::move(informed);
-  send(uses_.encode(loop_.wall()));
+  send(uses_.encode(now()));
 }
 
 void TokenExchange::schedule() {
   timer_.start(interval_, [this] {
     schedule();
-    const std::string uses = uses_.encode(loop_.wall());
+    const std::string uses = uses_.encode(now());
     if (uses != api::TokenUses::kNone) send(uses);
   });
 }
@@ -55,7 +63,7 @@ void TokenExchange::send(const std::string& uses) {
 void TokenExchange::on_answer(MemberId member, const Result<Blob>& answer) {
   --unanswered_;
   if (answer) {
-    const bool merged = uses_.merge(answer->view(), loop_.wall());
+    const bool merged = uses_.merge(answer->view(), now());
     if (!merged) refusing_.insert(member);
   }
   if (informed_ && (answer || unanswered_ == 0)) std::exchange(informed_, nullptr)();

@@ -17,13 +17,16 @@ namespace witan::server {
 // Belongs to the loop of consensus.
 class TokenExchange {
  public:
-  // All must outlive this object. Requires AccessOptions::token_uses.
+  // All must outlive this object. Requires AccessOptions::token_uses and AccessOptions::time.
   TokenExchange(env::Loop& loop, node::Node& node, const api::AccessOptions& options);
 
   // `informed` runs when one other member has answered, or all have failed; within this call if there is none.
   void start(Task informed);
 
  private:
+  WallTime now() const { return time_.at(loop_.wall()); }
+  // Keeps the ClusterTime up to date.
+  void follow_clock();
   // Sends the uses at each interval, unless there are none.
   void schedule();
   void send(const std::string& uses);
@@ -32,8 +35,10 @@ class TokenExchange {
   env::Loop& loop_;
   node::Node& node_;
   api::TokenUses& uses_;
+  api::ClusterTime& time_;
   const Duration interval_;
   env::Timer timer_;
+  env::Timer clock_timer_;
   Task informed_;  // null after its run
   size_t unanswered_ = 0;
   // Members of an earlier release, which log a warning for each call. Such a member calls after its upgrade.

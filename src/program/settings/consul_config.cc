@@ -361,8 +361,10 @@ Result<> apply_agent_basics(Config& config, const AgentSettings& agent) {
                                      : level,
                     agent.where("log_level")));
   TRY(apply_setting(config, *find_setting("name"), agent.node_name, agent.where("node_name")));
-  return apply_setting(config, *find_setting("consul-datacenter"), absl::AsciiStrToLower(agent.options.datacenter),
-                       agent.where("datacenter"));
+  TRY(apply_setting(config, *find_setting("consul-datacenter"), absl::AsciiStrToLower(agent.options.datacenter),
+                    agent.where("datacenter")));
+  config.consul.options.names_datacenter = agent.places.contains("datacenter");
+  return {};
 }
 
 Result<> apply_agent_data_dir(Config& config, const AgentSettings& agent) {

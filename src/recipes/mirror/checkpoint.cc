@@ -22,7 +22,8 @@ std::string mirror_key(std::string_view prefix, std::string_view part) {
 
 std::string checkpoint_key(std::string_view prefix) { return mirror_key(prefix, "checkpoint"); }
 std::string election_name(std::string_view prefix) { return mirror_key(prefix, "election"); }
-std::string fence_key(std::string_view prefix) { return election_name(prefix) + "/promoted"; }
+std::string fence_key(std::string_view prefix) { return mirror_key(prefix, wire::kPromotedKey); }
+std::string folder_of_copy(std::string_view prefix) { return mirror_key(prefix, ""); }
 std::string flows_key(std::string_view prefix) { return mirror_key(prefix, "flows"); }
 
 std::set<std::string> copies_in(const std::vector<client::KeyValue>& records) {

@@ -10,6 +10,7 @@
 
 #include "client/connection/messages.h"
 #include "foundation/base/result.h"
+#include "foundation/wire/report_keys.h"
 
 namespace witan::mirror {
 
@@ -36,9 +37,10 @@ struct Checkpoint {
   bool knows_leases = false;  // no such copy lacks that lease; false after a refused grant or an earlier release
 };
 
-inline constexpr std::string_view kMirrorRecords = "/witan/mirrors/";
+inline constexpr std::string_view kMirrorRecords = wire::kMirrorFolders;
 
 // The keys below kMirrorRecords. All belong to the prefix in the destination.
+std::string folder_of_copy(std::string_view prefix);
 std::string checkpoint_key(std::string_view prefix);
 std::string election_name(std::string_view prefix);
 std::string fence_key(std::string_view prefix);

@@ -49,6 +49,8 @@ class Mirror {
   // Calls `on_end` with `result`, unless the mirror has ended.
   void stop(Result<> result);
   const Progress& progress() const { return progress_; }
+  // True from an error until the copy is up to date again, or another mirror is active.
+  bool is_failing() const { return !problem_.empty(); }
   void measure(env::MetricPage& page) const;
 
  private:

@@ -220,6 +220,7 @@ void Configured::set(const Definitions& definitions, Function<void(Result<>)> do
   registrations_ = std::move(*parsed);
   done_ = std::move(done);
   first_refusal_ = {};
+  refused_.end();
   step_ = 0;
   replaced_ = running_;
   if (!running_) run_step();
@@ -265,7 +266,7 @@ void Configured::on_step(const Result<>& result) {
     return retry_.start(seconds(1), [this] { run_step(); });
   }
   if (!result) {
-    log_.error("a definition of the configuration is not registered: {}", result.error().message);
+    refused_.raise("a definition of the configuration is not registered: {}", result.error().message);
     if (first_refusal_) first_refusal_ = result;
   }
   if (!result || !step_has_more_) ++step_;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "foundation/base/guard.h"
+#include "foundation/base/lasting_warning.h"
 #include "foundation/base/log.h"
 #include "foundation/env/timer.h"
 #include "services/discovery/committer.h"
@@ -50,6 +51,7 @@ class Configured {
   Committer& committer_;
   Function<void(Scripts)> on_scripts_;
   const Logger log_;
+  LastingWarning refused_{log_, "definitions_not_loaded", LogLevel::Error};
   Definitions definitions_;
   std::vector<Registration> registrations_;
   size_t step_ = 2;

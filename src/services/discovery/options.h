@@ -88,6 +88,7 @@ struct Options {
   std::string name = "n1";            // of this member
   std::string address = "127.0.0.1";  // at which other members reach this machine; stands for a caller on loopback
   std::string datacenter = "dc1";
+  bool names_datacenter = false;   // a setting has the name, also if that is the default
   std::string primary_datacenter;  // empty: this one
   DnsOptions dns;
   AclOptions acl;

@@ -1,7 +1,9 @@
 witan_module(
   NAME services/proxy
-  SOURCES dialer.cc follower.cc inbound.cc plan.cc proxy.cc trunk.cc tunnel.cc upstream.cc
-  HEADERS context.h dialer.h follower.h inbound.h plan.h proxy.h trunk.h tunnel.h upstream.h
+  SOURCES warning_check.cc
+          dialer.cc follower.cc inbound.cc plan.cc proxy.cc trunk.cc tunnel.cc upstream.cc
+  HEADERS warning_check.h
+          context.h dialer.h follower.h inbound.h plan.h proxy.h trunk.h tunnel.h upstream.h
   TESTS plan_test.cc trunk_test.cc
   DEPS foundation/base foundation/env core/auth foundation/wire services/mesh foundation/http
   TEST_DEPS foundation/env/testing

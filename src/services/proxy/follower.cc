@@ -92,6 +92,7 @@ Result<> Follower::take(const wire::Http1Answer& answer) {
 void Follower::finish(const Result<>& result) {
   if (result) {
     failures_ = 0;
+    failure_.end();
     if (!problem_.empty()) context_.log.info("reading {} again", subject_);
     problem_.clear();
     return timer_.start(position_.empty() ? kPollInterval : kLeastInterval, [this] { ask(); });
@@ -107,6 +108,7 @@ void Follower::finish(const Result<>& result) {
   }
   change_server();
   ++failures_;
+  failure_.set_raised(true);
   const bool is_new_round = failures_ % env::attempts_for(context_.servers) == 0;
   timer_.start(is_new_round ? milliseconds(context_.rng.between(250, 750)) : kLeastInterval, [this] { ask(); });
   if (handlers_.on_failure) handlers_.on_failure(error);

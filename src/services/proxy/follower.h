@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "foundation/base/lasting_warning.h"
 #include "foundation/env/timer.h"
 #include "foundation/http/exchange.h"
 #include "services/proxy/context.h"
@@ -54,6 +55,7 @@ class Follower {
   bool is_refused_;                      // from a final refusal to the next answer
   size_t failures_ = 0;                  // in a row
   std::string problem_;                  // the last one that was logged
+  LastingWarning failure_{context_.log, "read_fails"};
   std::optional<http::Exchange> exchange_;
   env::Timer timer_;
 };

@@ -26,6 +26,7 @@ Proxy::Proxy(Environment environment, Options options, Handlers handlers)
   roots_.emplace(context_, "/v1/agent/connect/ca/roots?", "the roots",
                  Follower::Handlers{[this](const auto& answer) { return take_roots(answer); }, failure_handler(true)});
   if (options.plan) {
+    if (!options.registered_as.empty()) warning_check_.emplace(context_, options.registered_as);
     if (const Result<> usable = set_plan(std::move(*options.plan)); !usable) {
       timer_.start({}, [this, error = usable.error()] { handlers_.on_fatal(error); });
     }
@@ -56,6 +57,7 @@ Function<void(const Error&)> Proxy::failure_handler(bool is_logged) {
 }
 
 void Proxy::follow_registration(const std::string& id) {
+  warning_check_.emplace(context_, id);
   const auto take = [this](const wire::Http1Answer& answer) -> Result<> {
     return set_plan(TRY(read_plan(answer.body)));
   };

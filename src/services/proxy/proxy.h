@@ -14,6 +14,7 @@
 
 #include "services/proxy/inbound.h"
 #include "services/proxy/upstream.h"
+#include "services/proxy/warning_check.h"
 
 namespace witan::proxy {
 
@@ -44,7 +45,8 @@ struct Options {
   std::string sidecar_for;  // the id of an instance
   uint64_t seed = 0;
   TokenAfter token_after{};
-  bool keeps_trying = false;  // a missing right or registration does not end a starting proxy
+  bool keeps_trying = false;    // a missing right or registration does not end a starting proxy
+  std::string registered_as{};  // with `plan`: the id under which the caller registers the proxy; empty: none
 };
 
 class Proxy {
@@ -82,6 +84,7 @@ class Proxy {
   std::optional<Follower> leaf_;
   std::optional<Inbound> inbound_;
   std::list<Upstream> upstreams_;
+  std::optional<WarningCheck> warning_check_;  // none: the proxy has no instance
   env::Timer timer_;
   env::Timer start_timer_;
 };

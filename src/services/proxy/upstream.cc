@@ -68,6 +68,7 @@ void Upstream::listen() {
   std::vector<env::AcceptTarget> targets;
   targets.push_back({&context_.loop, guard_.wrap(accept)});
   auto listener = context_.plain.listen(plan_.listen, std::move(targets));
+  closed_.set_raised(!listener);
   if (!listener) {
     next_listen_ = context_.loop.now() + seconds(5);
     return on_failure_({Code::Invalid, listener.error().message});

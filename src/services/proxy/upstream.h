@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "foundation/base/lasting_warning.h"
 #include "services/proxy/dialer.h"
 #include "services/proxy/follower.h"
 #include "services/proxy/plan.h"
@@ -52,6 +53,7 @@ class Upstream {
   Instant next_listen_;
   env::Timer listen_timer_{context_.loop};
   Follower follower_;
+  LastingWarning closed_{context_.log, "port_closed"};
   Guard guard_;
 };
 

@@ -1,6 +1,7 @@
 witan_module(
   NAME services/status
-  SOURCES cluster_status.cc links.cc member_metrics.cc setting_warnings.cc trust_warnings.cc
-  HEADERS cluster_status.h links.h member_metrics.h setting_warnings.h stall_errors.h trust_warnings.h
+  SOURCES cluster_status.cc condition.cc conditions.cc links.cc member_metrics.cc own_conditions.cc problem_rules.cc
+          risk_rules.cc trust_rules.cc verdict.cc
+  HEADERS cluster_status.h condition.h links.h member_metrics.h own_conditions.h rules.h stall_errors.h verdict.h
   TESTS cluster_status_test.cc
-  DEPS foundation/base foundation/wire)
+  DEPS foundation/base foundation/env foundation/wire)

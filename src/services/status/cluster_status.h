@@ -1,14 +1,11 @@
-// ClusterStatus: the state of a cluster, and the verdict on it that `witan status` and the console share. No I/O.
+// ClusterStatus: the facts about a cluster, from which verdict.h derives what is wrong. No I/O.
 //
-// The caller asks each member for its state, and fills one MemberStatus for each. The functions here derive:
-//   faults       observed failures, such as an unreachable member or an alarm
-//   blind spots  parts that could not be observed; faults and blind spots together are the *problems*
-//   warnings     risks in a cluster that works
-//   advice       the next steps for the operator
-// The Condition sums up the problems.
+// The caller asks each member for its state, and fills one MemberStatus for each.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -27,6 +24,9 @@ inline constexpr std::string_view kDiskHangs = "the disk of the log hangs";
 inline constexpr std::string_view kDirectoryLost = "the data directory was deleted or replaced";
 // A part of an error of a member that accepts no writes of clients yet.
 inline constexpr std::string_view kWritesHeld = "writes are held after a restore";
+// An alarm is reported as in etcd: "memberID:123 alarm:NOSPACE".
+inline constexpr std::string_view kAlarmOfMember = "memberID:";
+inline constexpr std::string_view kAlarmKind = " alarm:";
 // A gRPC header with any value. A learner serves MemberList and Authenticate if the call has this header.
 inline constexpr std::string_view kInquiryHeader = "witan-inquiry";
 
@@ -115,7 +115,24 @@ struct MemberStatus {
   int64_t stamps_ahead_s = 0;                        // only on the leader: of new writes, to the clocks
   std::optional<int64_t> process_memory_limit = {};  // bytes; see os::process_memory_limit()
   std::string remote = {};  // the IP address and port that answered, because `address` may be the name of all members
+  int64_t voters = 0;       // of the cluster; 0: not reported
+  int64_t disk_size = 0;    // bytes
+  std::optional<int64_t> free_inodes = {};  // none: the file system has no such limit
+  int64_t open_files = 0;
+  int64_t max_files = 0;
+  std::optional<int64_t> history_bytes = {};
+  int64_t hold_left_s = 0;  // after a restore
+  bool backup_is_download = false;
+  bool serves_plain_clients = false;  // at a port for clients, although other ports have TLS
+  bool mesh_cannot_sign = false;
+  std::optional<int64_t> mesh_signer_left_s = {};
+  std::string contradicted_datacenter = {};          // the cluster's, if the member's own setting names another one
+  std::map<std::string, std::string> settings = {};  // those that must agree, by name
+  std::set<std::string> lasting_warnings = {};       // the names of those that are raised
+  // Other processes, such as "agent silent", and prepared queries, such as "query local_token".
+  std::map<std::string, int64_t, std::less<>> counts = {};
 
+  bool reports(std::string_view text) const { return std::ranges::count(errors, text) > 0; }
   bool votes() const { return listed && !learner; }
   bool answers() const { return error.empty(); }
   bool serves() const { return answers() && refusal.empty(); }
@@ -142,8 +159,16 @@ struct ClusterStatus {
   std::optional<int64_t> backup_age_s() const;
   // False if the cluster has had no backup since its founding or restore. Nullopt: the members do not report it.
   std::optional<bool> backup_known() const;
+  // True if the newest backup is a download by a program that does not report whether it has stored the file.
+  bool backup_is_download() const;
   // Empty if the member has no zone, or if no member reports zones.
   std::string zone_of(const MemberStatus& member) const;
+  // Chooses the source for replicated data, of which a lagging member has an old version. Returns the member with the
+  // highest applied index among those that have answered and for which `has_data` is true; null if there is none.
+  const MemberStatus* newest_where(bool (*has_data)(const MemberStatus&)) const;
+  bool is_on_trial() const { return std::ranges::any_of(members, &MemberStatus::access_trial); }
+  // The number of voters that must return before a quorum stores entries; 0 or less if none.
+  int missing_voters() const;
   int quorum() const { return voters() / 2 + 1; }
   // True if a quorum has confirmed the read of a member.
   bool serves_reads() const;
@@ -159,30 +184,11 @@ std::string_view role_of(const MemberStatus& member);
 // "+3 ms", "-12.5 s"
 std::string clock_text(int64_t ms);
 
-// Problems of the cluster and the parts that could not be seen, one sentence each; empty if the cluster is healthy.
-std::vector<std::string> problems_of(const ClusterStatus& cluster);
-// Risks, which do not change the condition. docs/reference/status.md lists them.
-std::vector<std::string> warnings_of(const ClusterStatus& cluster);
-// The next steps for an operator after a lost quorum or an alarm.
-std::vector<std::string> advice_for(const ClusterStatus& cluster);
-
-// The names of the members that would found a new cluster if all of them lost their disks.
-std::vector<std::string> possible_founders(const ClusterStatus& cluster);
+// As in `witan member list`.
+std::string hex_id(uint64_t id);
 
 // Returns the reason why it is unsafe to stop `member`. Returns an empty string if a quorum of other voters serves
 // reads, has the log up to the index `stored` on disk, and has a leader or can elect one.
 std::string obstacle_to_stop(const ClusterStatus& cluster, const MemberStatus& member, uint64_t stored);
-
-// State of a cluster. The values are the exit codes of `witan status`; code 2 means wrong usage.
-enum class Condition : uint8_t {
-  Healthy = 0,
-  NotServing = 1,  // no member answers a read that a majority must confirm, or an alarm stops writes
-  Degraded = 3,    // the cluster serves its clients, but has a problem
-  Unknown = 4,     // no problem was seen, but a part of the cluster could not be seen
-};
-Condition condition_of(const ClusterStatus& cluster);
-
-// The state and the verdict as one line of JSON.
-std::string json_of(const ClusterStatus& cluster);
 
 }  // namespace witan::health

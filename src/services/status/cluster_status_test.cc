@@ -12,13 +12,16 @@
 #include "foundation/base/rng.h"
 #include "services/status/links.h"
 #include "services/status/member_metrics.h"
+#include "services/status/verdict.h"
 
 namespace witan::health {
 namespace {
 
+using ::testing::AllOf;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
+using ::testing::StartsWith;
 
 // n1 is the leader.
 ClusterStatus with_clocks(const std::vector<int64_t>& clocks_ms) {
@@ -42,7 +45,7 @@ TEST(Verdict, WrongClockIsNamedAlsoIfItIsTheLeaders) {
 TEST(Verdict, EvenNumberOfVotersIsAWarning) {
   ClusterStatus cluster = with_clocks({0, 0, 0, 0});
   EXPECT_THAT(warnings_of(cluster), ElementsAre("4 voters survive no more failures than 3: add or remove a voter"));
-  EXPECT_EQ(condition_of(cluster), Condition::Healthy);
+  EXPECT_EQ(verdict_of(cluster), Verdict::Healthy);
   cluster.members[3].learner = true;
   EXPECT_THAT(warnings_of(cluster), IsEmpty());
 }
@@ -52,7 +55,7 @@ TEST(Verdict, OtherClusterAtTheSeedsIsOneFaultWithAdvice) {
   for (MemberStatus& member : cluster.members) {
     read_metrics({"\nwitan_other_cluster_serves{address=\"10.0.0.2:2380\",cluster=\"ab\"} 1\n", {}, {}}, member);
   }
-  EXPECT_EQ(condition_of(cluster), Condition::Degraded);
+  EXPECT_EQ(verdict_of(cluster), Verdict::Degraded);
   EXPECT_THAT(problems_of(cluster), ElementsAre(HasSubstr("cluster ab answers at 10.0.0.2:2380, so")));
   EXPECT_THAT(advice_for(cluster), ElementsAre(HasSubstr("two-clusters-at-one-name")));
 }
@@ -60,9 +63,9 @@ TEST(Verdict, OtherClusterAtTheSeedsIsOneFaultWithAdvice) {
 TEST(Verdict, ServerAtTheNameThatRejectsTheUserMayBeAnotherCluster) {
   ClusterStatus cluster = with_clocks({0, 0, 0});
   cluster.refusing_at_name.push_back({.address = "10.0.0.2:2379", .error = "refused"});
-  EXPECT_EQ(condition_of(cluster), Condition::Unknown);
+  EXPECT_EQ(verdict_of(cluster), Verdict::Unknown);
   cluster.refusing_at_name[0].fails_tls = true;
-  EXPECT_EQ(condition_of(cluster), Condition::Healthy);
+  EXPECT_EQ(verdict_of(cluster), Verdict::Healthy);
   EXPECT_THAT(warnings_of(cluster), ElementsAre(HasSubstr("10.0.0.2:2379 shares the name")));
 }
 
@@ -70,7 +73,7 @@ TEST(Verdict, ServerAtTheNameThatRejectsTheUserMayBeAnotherCluster) {
 std::vector<std::string> warnings_with(const std::vector<std::string>& pages) {
   ClusterStatus cluster = with_clocks({0, 0, 0});
   for (size_t i = 0; i < pages.size(); ++i) read_metrics({'\n' + pages[i] + '\n', {}, {}}, cluster.members[i]);
-  EXPECT_EQ(condition_of(cluster), Condition::Healthy);
+  EXPECT_EQ(verdict_of(cluster), Verdict::Healthy);
   return warnings_of(cluster);
 }
 
@@ -105,7 +108,8 @@ TEST(Verdict, ExpiringAuthorityIsCalledACa) {
   const std::string authority = R"(witan_certificate_expiry_seconds{kind="authority",use="clients"} 864000)";
   const std::string own = R"(witan_certificate_expiry_seconds{kind="own",use="clients"} 600)";
   EXPECT_THAT(warnings_with({authority, authority + '\n' + own}),
-              ElementsAre("a certificate of n2 expires in 10 minutes", "the CA of n1, n2 expires in 10 days"));
+              ElementsAre(StartsWith("a certificate of n2 expires in 10 minutes:"),
+                          StartsWith("the CA of n1, n2 expires in 10 days:")));
   ClusterStatus cluster = with_clocks({0});
   cluster.members[0].certificate_left_s = 100;
   cluster.members[0].authority_left_s = -1;
@@ -115,7 +119,7 @@ TEST(Verdict, ExpiringAuthorityIsCalledACa) {
 
 TEST(Verdict, DeadLinkAndFailingReplicationAreWarnings) {
   const std::string link = R"(witan_datacenter_reachable{datacenter="west"} )";
-  EXPECT_THAT(warnings_with({link + "0", link + "1", link + "0"}), ElementsAre(HasSubstr("west is down at n1, n3;")));
+  EXPECT_THAT(warnings_with({link + "0", link + "1", link + "0"}), ElementsAre(HasSubstr("west is down at n1, n3:")));
   const auto fails = ElementsAre(HasSubstr("the replication from the primary datacenter fails"));
   EXPECT_THAT(warnings_with({"witan_datacenter_replication_failing 1"}), fails);
   EXPECT_THAT(warnings_with({"witan_datacenter_replication_age_seconds 21"}), fails);
@@ -129,14 +133,16 @@ TEST(Verdict, LostQuorumNamesTheMembersToStart) {
   for (const size_t index : {1, 2, 3, 4}) cluster.members[index].error = "refused";
   EXPECT_THAT(advice_for(cluster), IsEmpty()) << "n1 serves, so only this machine lacks the connections";
   cluster.members[0].refusal = "timeout";
-  EXPECT_THAT(advice_for(cluster), ElementsAre(HasSubstr("2 of these members: n2, n3, n4, n5"), HasSubstr("recover")));
+  EXPECT_THAT(advice_for(cluster),
+              ElementsAre(AllOf(HasSubstr("2 of these members: n2, n3, n4, n5"), HasSubstr("recover"))));
 }
 
 TEST(Verdict, SlowDiskIsAWarning) {
   ClusterStatus cluster = with_clocks({0, 0, 0});
   read_metrics({.text = "\nwitan_disk_slow_sync_ratio 0.75\n"}, cluster.members[1]);
   read_metrics({.text = "\nwitan_disk_slow_sync_ratio 0.25\nwitan_clock_seconds nan\n"}, cluster.members[2]);
-  EXPECT_THAT(warnings_of(cluster), ElementsAre("the disk of n2 is slow: 75 % of its last syncs took more than 50 ms"));
+  EXPECT_THAT(warnings_of(cluster),
+              ElementsAre(StartsWith("the disk of n2 is slow: 75 % of its last syncs took more than 50 ms;")));
   EXPECT_THAT(problems_of(cluster), IsEmpty());
 }
 
@@ -148,7 +154,7 @@ TEST(Verdict, UnprotectedPeerPortOnLoopbackIsNamedOnlyUnderAccessControl) {
   read_metrics({.text = local + "witan_access_enabled 1\n"}, cluster.members[1]);
   read_metrics({.text = local + open}, cluster.members[2]);
   EXPECT_THAT(warnings_of(cluster), ElementsAre(HasSubstr("of n2 (2380), n3 (8300) is unprotected")));
-  EXPECT_EQ(condition_of(cluster), Condition::Healthy);
+  EXPECT_EQ(verdict_of(cluster), Verdict::Healthy);
 }
 
 TEST(Verdict, TrialOfAccessControlIsOneWarning) {
@@ -159,13 +165,13 @@ TEST(Verdict, TrialOfAccessControlIsOneWarning) {
   for (MemberStatus& member : cluster.members) read_metrics({.text = "\nwitan_access_trial 1\n"}, member);
   EXPECT_THAT(warnings_of(cluster), ElementsAre(HasSubstr("witan auth trial report")));
   EXPECT_THAT(json_of(cluster), HasSubstr(R"("access_trial":true)"));
-  EXPECT_EQ(condition_of(cluster), Condition::Healthy);
+  EXPECT_EQ(verdict_of(cluster), Verdict::Healthy);
 }
 
 TEST(Verdict, PartialViewIsUnknown) {
   ClusterStatus cluster = with_clocks({0, 0, 0});
   cluster.members[1].metrics_error = "no answer within 2 s";
-  EXPECT_EQ(condition_of(cluster), Condition::Unknown);
+  EXPECT_EQ(verdict_of(cluster), Verdict::Unknown);
   EXPECT_THAT(obstacle_to_stop(cluster, cluster.members[0], 0), HasSubstr("not working: n2"));
   cluster.members = {{.id = MemberId(4),
                       .learner = true,
@@ -174,15 +180,15 @@ TEST(Verdict, PartialViewIsUnknown) {
                       .listed = false}};
   EXPECT_THAT(json_of(cluster), HasSubstr(R"("healthy":false,"serving":false,"verdict":"unknown")"));
   cluster.members.clear();
-  EXPECT_EQ(condition_of(cluster), Condition::Unknown);
+  EXPECT_EQ(verdict_of(cluster), Verdict::Unknown);
 }
 
 TEST(Verdict, EachErrorOfAMemberIsAProblem) {
   ClusterStatus cluster = with_clocks({0, 0, 0});
   cluster.members[1].errors = {"a text of a later release"};
-  EXPECT_EQ(condition_of(cluster), Condition::Degraded);
+  EXPECT_EQ(verdict_of(cluster), Verdict::Degraded);
   cluster.members[1].errors = {"witan: writes are held after a restore for 9 s"};
-  EXPECT_EQ(condition_of(cluster), Condition::NotServing);
+  EXPECT_EQ(verdict_of(cluster), Verdict::NotServing);
   cluster.members[1].leader = kNoMember;
   cluster.members[1].errors.emplace_back("etcdserver: no leader");
   EXPECT_THAT(problems_of(cluster), ElementsAre("n2 has no leader", HasSubstr("held after a restore for 9 s")));
@@ -195,7 +201,7 @@ TEST(Verdict, EarlierReleasesAreHealthyAndProveTheirLinksByPings) {
     for (MemberStatus& member : cluster.members) member.feature_level = 10;
     return cluster;
   };
-  EXPECT_EQ(condition_of(with_pongs("5")), Condition::Healthy);
+  EXPECT_EQ(verdict_of(with_pongs("5")), Verdict::Healthy);
   EXPECT_THAT(json_of(with_pongs("5")), HasSubstr(R"("links_unreported":["n1","n2","n3"])"));
   for (const std::string count : {"5", "6"}) {
     ClusterStatus later = with_pongs(count);
@@ -250,7 +256,7 @@ witan_prefix_quota_limit{prefix="/b/",resource="bytes"} 100
   EXPECT_THAT(warnings_of(cluster),
               ElementsAre(HasSubstr(R"(/a",resource="} 1/ is nearly full: it uses 950 of its quota --memory 1000)"),
                           HasSubstr("/b/ is full")));
-  EXPECT_EQ(condition_of(cluster), Condition::Healthy);
+  EXPECT_EQ(verdict_of(cluster), Verdict::Healthy);
 }
 
 }  // namespace

@@ -1,9 +1,7 @@
 #include "services/status/links.h"
 
 #include <algorithm>
-
-#include <fmt/format.h>
-#include <fmt/ranges.h>
+#include <utility>
 
 namespace witan::health {
 namespace {
@@ -48,15 +46,14 @@ MemberGroup answering_members(const ClusterStatus& cluster) {
   return group;
 }
 
-std::vector<std::string> broken_links(const MemberGroup& group) {
-  std::vector<std::string> out;
+std::vector<BrokenLinks> broken_links(const MemberGroup& group) {
+  std::vector<BrokenLinks> out;
   for (const MemberStatus* from : group) {
     std::vector<std::string> names;
     for (const MemberStatus* to : group) {
       if ((from->votes() || to->votes()) && !reaches(*from, *to)) names.push_back(name_of(*to));
     }
-    if (names.empty()) continue;
-    out.push_back(fmt::format("{} does not reach the peer port of {}", name_of(*from), fmt::join(names, ", ")));
+    if (!names.empty()) out.push_back({name_of(*from), std::move(names)});
   }
   return out;
 }

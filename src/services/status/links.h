@@ -14,8 +14,13 @@ using MemberGroup = std::vector<const MemberStatus*>;
 // The listed members that have answered.
 MemberGroup answering_members(const ClusterStatus& cluster);
 
-// One sentence for each member of `group` that does not reach others of `group`. Two learners need no link.
-std::vector<std::string> broken_links(const MemberGroup& group);
+// A member, and the members whose peer ports it does not reach; all by name.
+struct BrokenLinks {
+  std::string from;
+  std::vector<std::string> to;
+};
+// The broken links within `group`. Two learners need no link.
+std::vector<BrokenLinks> broken_links(const MemberGroup& group);
 
 // The names of the members that have answered without the state of their links, as etcd and earlier releases do. Their
 // links count as working.

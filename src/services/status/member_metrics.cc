@@ -9,6 +9,8 @@
 
 #include <fmt/format.h>
 
+#include "services/status/stall_errors.h"
+
 namespace witan::health {
 namespace {
 
@@ -159,48 +161,116 @@ std::string_view unprotected_peer_port(std::string_view page) {
   return metric(page, "witan_access_enabled") == 1 ? port_within("machine") : std::string_view();
 }
 
+// ---- The parts of read_metrics()
+
+void read_resources(std::string_view page, MemberStatus& status) {
+  status.slow_syncs = metric(page, "witan_disk_slow_sync_ratio").value_or(0);
+  status.durable = whole_metric(page, "witan_disk_durable_index");
+  status.disk_free = whole_metric(page, "witan_disk_free_bytes");
+  status.disk_size = whole_metric(page, "witan_disk_size_bytes").value_or(0);
+  status.free_inodes = whole_metric(page, "witan_disk_free_inodes");
+  status.open_files = whole_metric(page, "process_open_fds").value_or(0);
+  status.max_files = whole_metric(page, "process_max_fds").value_or(0);
+  status.history_bytes = whole_metric(page, "witan_history_bytes");
+  status.process_memory_limit = whole_metric(page, "witan_process_memory_limit_bytes");
+  status.prefixes = prefixes_in(page);
+}
+
+void read_security(const MetricsAnswer& answer, MemberStatus& status) {
+  const std::string_view page = answer.text;
+  status.access_trial = metric(page, "witan_access_trial") == 1;
+  status.dns_token_unusable = metric(page, "witan_dns_token_unusable") == 1;
+  status.unprotected_peer_port = unprotected_peer_port(page);
+  status.serves_plain_clients = metric(page, "witan_serves_plain_clients") == 1;
+  status.certificate_left_s = certificate_left_s(answer, Certified::Member);
+  status.authority_left_s = certificate_left_s(answer, Certified::Authority);
+  for (const Sample& file : samples_of(page, "witan_cluster_file_info")) {
+    status.trust = Trust{file.label("oldest"), file.label("newest"), file.label("signer")};
+  }
+  status.mesh_cannot_sign = metric(page, "witan_mesh_can_sign") == 0;
+  if (const auto end_s = whole_metric(page, "witan_mesh_signer_expiry_timestamp_seconds"))
+    status.mesh_signer_left_s = *end_s - answer.asked.ms / 1000;
+}
+
+void read_membership(std::string_view page, MemberStatus& status) {
+  status.voters = whole_metric(page, R"(witan_members{role="voter"})").value_or(0);
+  status.spare = metric(page, "witan_member_is_spare") == 1;
+  status.may_found = metric(page, "witan_member_may_found") == 1;
+  status.may_restore = metric(page, "witan_member_may_restore") == 1;
+  status.missing_at_seeds = metric(page, "witan_member_at_seeds") == 0;
+  for (const Sample& seed : samples_of(page, "witan_seed_has_other_key"))
+    status.seeds_with_other_key.insert(seed.label("address"));
+  for (const Sample& other : samples_of(page, "witan_other_cluster_serves")) {
+    if (other.value == 1) status.others_at_seeds[other.label("cluster")].insert(other.label("address"));
+  }
+  status.stalled_followers = stalled_followers(page);
+  status.links = links_in(page);
+  for (const Sample& one : samples_of(page, "witan_member_zone")) status.zones[one.member()] = one.label("zone");
+  for (const Sample& one : samples_of(page, "witan_setting"))
+    status.settings[one.label("setting")] = one.label("value");
+}
+
+void read_datacenters(std::string_view page, MemberStatus& status) {
+  status.unreached_datacenters = unreached_datacenters(page);
+  for (const Sample& link : samples_of(page, "witan_datacenter_has_other_primary")) {
+    if (link.value == 1) status.datacenters_with_other_primary.insert(link.label("datacenter"));
+  }
+  status.replication_fails = replication_fails(page);
+  for (const Sample& stored : samples_of(page, "witan_datacenter_contradicted"))
+    status.contradicted_datacenter = stored.label("datacenter");
+  for (const Sample& queries : samples_of(page, "witan_queries_without_failover"))
+    status.counts["query " + queries.label("reason")] = static_cast<int64_t>(queries.value);
+}
+
+// The same errors as in the member's answer to etcd's call Status.
+std::vector<std::string> errors_in(std::string_view page) {
+  node::MemberProgress progress{.disk_hangs = metric(page, "witan_disk_hangs") == 1,
+                                .has_lost_directory = metric(page, "witan_data_directory_lost") == 1};
+  for (size_t stall = 0; stall < node::kStallTexts.size(); ++stall) {
+    const std::string series = fmt::format(R"(witan_member_stalled{{cause="{}"}})", node::kStallTexts[stall].label);
+    if (metric(page, series) == 1) progress.stall = static_cast<node::Stall>(stall);
+  }
+  std::vector<std::string> errors = errors_of(progress);
+  if (metric(page, "witan_writes_held") == 1) errors.emplace_back(kWritesHeld);
+  for (const Sample& alarm : samples_of(page, "witan_alarm"))
+    errors.push_back(alarm_error(alarm.member().value, alarm.label("kind")));
+  return errors;
+}
+
 }  // namespace
 
 void read_metrics(const MetricsAnswer& answer, MemberStatus& status) {
-  const std::string_view labels = between(answer.text, "\nwitan_build_info{", '}');
+  const std::string_view page = answer.text;
+  const std::string_view labels = between(page, "\nwitan_build_info{", '}');
   status.witan_version = between(labels, "version=\"", '"');
   status.commit = between(labels, "commit=\"", '"');
-  status.feature_level = level_in(answer.text, "witan_feature_level");
-  status.max_feature_level = level_in(answer.text, "witan_max_feature_level");
-  status.slow_syncs = metric(answer.text, "witan_disk_slow_sync_ratio").value_or(0);
-  status.access_trial = metric(answer.text, "witan_access_trial") == 1;
-  status.dns_token_unusable = metric(answer.text, "witan_dns_token_unusable") == 1;
-  status.unprotected_peer_port = unprotected_peer_port(answer.text);
+  status.feature_level = level_in(page, "witan_feature_level");
+  status.max_feature_level = level_in(page, "witan_max_feature_level");
   status.clock_ms = clock_difference_ms(answer);
-  status.certificate_left_s = certificate_left_s(answer, Certified::Member);
-  status.authority_left_s = certificate_left_s(answer, Certified::Authority);
-  for (const Sample& file : samples_of(answer.text, "witan_cluster_file_info")) {
-    status.trust = Trust{file.label("oldest"), file.label("newest"), file.label("signer")};
-  }
-  status.may_found = metric(answer.text, "witan_member_may_found") == 1;
-  status.may_restore = metric(answer.text, "witan_member_may_restore") == 1;
-  status.missing_at_seeds = metric(answer.text, "witan_member_at_seeds") == 0;
-  for (const Sample& seed : samples_of(answer.text, "witan_seed_has_other_key"))
-    status.seeds_with_other_key.insert(seed.label("address"));
-  for (const Sample& other : samples_of(answer.text, "witan_other_cluster_serves")) {
-    if (other.value == 1) status.others_at_seeds[other.label("cluster")].insert(other.label("address"));
-  }
-  status.unreached_datacenters = unreached_datacenters(answer.text);
-  for (const Sample& link : samples_of(answer.text, "witan_datacenter_has_other_primary")) {
-    if (link.value == 1) status.datacenters_with_other_primary.insert(link.label("datacenter"));
-  }
-  status.replication_fails = replication_fails(answer.text);
-  status.spare = metric(answer.text, "witan_member_is_spare") == 1;
-  status.durable = whole_metric(answer.text, "witan_disk_durable_index");
-  status.disk_free = whole_metric(answer.text, "witan_disk_free_bytes");
-  status.backup_age_s = whole_metric(answer.text, "witan_backup_age_seconds");
-  status.stamps_ahead_s = whole_metric(answer.text, "witan_timestamps_ahead_seconds").value_or(0);
-  status.process_memory_limit = whole_metric(answer.text, "witan_process_memory_limit_bytes");
-  status.stalled_followers = stalled_followers(answer.text);
-  if (const auto known = metric(answer.text, "witan_backup_known")) status.backup_known = *known == 1;
-  status.links = links_in(answer.text);
-  status.prefixes = prefixes_in(answer.text);
-  for (const Sample& one : samples_of(answer.text, "witan_member_zone")) status.zones[one.member()] = one.label("zone");
+  status.stamps_ahead_s = whole_metric(page, "witan_timestamps_ahead_seconds").value_or(0);
+  status.hold_left_s = whole_metric(page, "witan_restore_hold_seconds").value_or(0);
+  status.backup_age_s = whole_metric(page, "witan_backup_age_seconds");
+  if (const auto known = metric(page, "witan_backup_known")) status.backup_known = *known == 1;
+  status.backup_is_download = metric(page, "witan_backup_unconfirmed") == 1;
+  for (const Sample& one : samples_of(page, "witan_lasting_warning")) status.lasting_warnings.insert(one.label("name"));
+  for (const Sample& some : samples_of(page, "witan_processes"))
+    status.counts[some.label("kind") + ' ' + some.label("state")] = static_cast<int64_t>(some.value);
+  read_resources(page, status);
+  read_security(answer, status);
+  read_membership(page, status);
+  read_datacenters(page, status);
+}
+
+MemberStatus own_status(std::string_view page) {
+  const WallTime now{static_cast<int64_t>(metric(page, "witan_clock_seconds").value_or(0) * 1000)};
+  MemberStatus status{.id = MemberId(1),
+                      .in_use = whole_metric(page, "etcd_mvcc_db_total_size_in_use_in_bytes").value_or(0),
+                      .quota = whole_metric(page, "etcd_server_quota_backend_bytes").value_or(0),
+                      .errors = errors_in(page)};
+  if (metric(page, "etcd_server_has_leader") == 1) status.leader = MemberId(2);
+  if (metric(page, "etcd_server_is_leader") == 1) status.leader = status.id;
+  read_metrics({page, now, now}, status);
+  return status;
 }
 
 }  // namespace witan::health

@@ -15,8 +15,11 @@ struct MetricsAnswer {
   WallTime received;
 };
 
-// Sets the clock, the program, the certificate, the disk, the links, the zones and the quotas of `status`. Fields
-// without a metric keep their values, as with etcd and earlier releases.
+// Sets the fields of `status` that etcd's API does not have. Fields without a metric keep their values, as with etcd
+// and earlier releases.
 void read_metrics(const MetricsAnswer& answer, MemberStatus& status);
+
+// The status of a member by its own metrics alone. Of `id` and `leader`, only their relation is meaningful.
+MemberStatus own_status(std::string_view page);
 
 }  // namespace witan::health

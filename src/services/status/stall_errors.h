@@ -1,6 +1,7 @@
 // The errors by which a member reports its own progress (core G2), to probes and in MemberStatus::errors.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -16,6 +17,10 @@ inline constexpr std::string_view kNoProgress = " makes no progress: ";
 
 inline std::string stall_error(node::Stall stall) {
   return std::string(kThisMember).append(kNoProgress).append(node::text_of(stall).reason);
+}
+
+inline std::string alarm_error(uint64_t member, std::string_view kind) {
+  return std::string(kAlarmOfMember).append(std::to_string(member)).append(kAlarmKind).append(kind);
 }
 
 // A missing leader is left out, because each protocol has its own text for that.

@@ -5,6 +5,7 @@
 #include <thread>
 #include <utility>
 
+#include "foundation/base/lasting_warning.h"
 #include "services/watches/watch_handler.h"
 
 namespace witan::watches {
@@ -34,16 +35,19 @@ struct WatchRunner::Running {
     client.stop = stop;
     client.tls = runner.tls_;
     client.token = watch.token;
+    LastingWarning failure(runner.log_, "watch_fails");
     const auto on_update = [&, first = true](WatchUpdate update) mutable {
       // The cluster keeps events, and a restart must not repeat their actions.
       if (std::exchange(first, false) && watch.type == "event") update.json = "[]";
       const Result<> handled = run_configured_handler(watch, update, stop);
+      failure.set_raised(!handled);
       if (!handled && !stop.stop_requested()) {
         runner.log_.error("the handler of the watch on {} failed: {}", watch.path, handled.error().message);
       }
       return true;
     };
     follow_watch(watch, client, on_update, [&](const Error& error) {
+      failure.set_raised(true);
       runner.log_.warn("the watch on {} is repeated until it gets an answer: {}", watch.path, error.message);
     });
   }

@@ -16,9 +16,10 @@ witan_module(
         scenarios/sessions_test.cc scenarios/snapshots_test.cc scenarios/strangers_test.cc scenarios/watches_test.cc
         scenarios/greedy_clients_test.cc scenarios/spares_test.cc scenarios/slow_leader_test.cc
         scenarios/lasting_faults_test.cc
-  DEPS foundation/base foundation/env foundation/env/testing foundation/os core/raft core/store foundation/wire core/wal
+  DEPS services/status
+       foundation/base foundation/env foundation/env/testing foundation/os core/raft core/store foundation/wire core/wal
        core/peer core/node foundation/proto client/connection api/etcd api/zookeeper api/consul simulation/verify
-  PARTS access datacenters lasting machines restores
+  PARTS verdicts access datacenters lasting machines restores
         ../../recipes/configuration/sim ../../recipes/messaging/sim ../../recipes/mirror/sim ../../recipes/placement/sim
         ../../recipes/tasks/sim)
 

@@ -93,6 +93,7 @@ struct Member::Process {
   api::consul::InternalPort internal_port;
   std::unique_ptr<env::Network> peer_network;  // null unless the member has a cluster key or is linked
   uint64_t seed;
+  env::Metrics metrics{nullptr};
   std::unique_ptr<node::Preparation> preparation;
   std::unique_ptr<node::Node> node;
   std::vector<std::unique_ptr<Api>> apis;
@@ -150,7 +151,8 @@ node::Environment Member::environment(Process& process) {
                            .file_worker = process.file_worker,
                            .log = context_.log,
                            .seed = process.seed,
-                           .observer = &observer_};
+                           .observer = &observer_,
+                           .metrics = &process.metrics};
 }
 
 void Member::prepared(uint64_t number, Result<> result) {
@@ -206,6 +208,7 @@ void Member::install(Process& process) {
 void Member::install_consul(Process& process) {
   Loop& loop = *process.apis.back()->loop;
   process.consul_client = process.node->make_client(loop);
+  process.metrics.add(loop, [&process](env::MetricPage& page) { process.consul->measure(page); });
   process.internal_port.set_registry({&loop, [&process](std::unique_ptr<env::Connection> connection) {
                                         if (process.consul) process.consul->accept(std::move(connection));
                                       }});
@@ -396,6 +399,15 @@ void Member::damage() {
   if (disk_.rot(options_.data_dir + "/log/")) damaged_ = true;
 }
 
+void Member::lose_directory(bool is_replaced) {
+  const std::string directory = options_.data_dir + "/log/";
+  for (const std::string& name : disk_.list(options_.data_dir + "/log").value_or(std::vector<std::string>())) {
+    const bool is_removed = disk_.remove(directory + name).has_value();
+    if (is_removed && is_replaced) (void)disk_.open(directory + name, env::OpenMode::Create);
+  }
+  damaged_ = true;
+}
+
 void Member::put_back(const Disk& copy) {
   kill();
   disk_.put_back(copy);
@@ -411,6 +423,12 @@ void Member::clocks_changed() {
 }
 
 bool Member::serving() const { return running() && process_->zookeeper_listener != nullptr; }
+
+Examinee Member::examinee() {
+  if (!serving()) return {};
+  const Process::Api& api = *process_->apis.front();
+  return {api.loop, api.client.get(), &process_->metrics};
+}
 
 size_t Member::pending() const { return running() && process_->node ? process_->node->pending() : 0; }
 

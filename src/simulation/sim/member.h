@@ -15,6 +15,7 @@
 #include "simulation/sim/disk.h"
 #include "simulation/sim/plan.h"
 #include "simulation/sim/system.h"
+#include "simulation/sim/verdicts/examination.h"
 
 namespace witan::sim {
 
@@ -46,6 +47,7 @@ class Member {
   };
   // Makes later processes serve agents and other datacenters. Requires MemberSettings::consul, and no cluster key.
   void link(const Linked& linked) { linked_ = linked; }
+  const Linked& linked() const { return linked_.value(); }
 
   // Starts a process. The process serves after a while, or ends by itself: see serving() and last_error().
   void start();
@@ -70,6 +72,9 @@ class Member {
 
   bool running() const { return process_ != nullptr; }
   bool serving() const;
+  Examinee examinee();
+  // Deletes the files of the log under the running process. With `is_replaced`, other files get their names.
+  void lose_directory(bool is_replaced);
   // Flips a bit of the disk's durable data. The member may then refuse to start, which is not a violation.
   void damage();
   // Returns a copy of the disk's durable data.

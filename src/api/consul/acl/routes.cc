@@ -16,7 +16,7 @@ Reply acls_are_off() { return text_reply(401, "ACL support disabled"); }
 
 AclCall acl_call(const Request& request, Context& context) {
   AccessControl& access = context.gate.access();
-  return {request, access.judge().tables(), context.live.view().options(), access, context.loop.wall()};
+  return {request, access.judge().tables(), context.live.view().options(), access, access.now()};
 }
 
 // Access control or its trial may have ended since the request arrived.

@@ -7,6 +7,7 @@
 
 #include "api/consul/acl/gate.h"
 #include "api/consul/check_sealer.h"
+#include "api/consul/federation/datacenter_name.h"
 #include "api/consul/federation/forwarding.h"
 #include "api/consul/link/protocol.h"
 #include "foundation/base/check.h"
@@ -122,12 +123,14 @@ void Authority::tick() {
   timer_.start(kAuthorityTick, [this] { tick(); });
   for (Done& done : std::exchange(awaiting_roots_, {})) done({});
   check_key();
-  if (!context_.live.is_leader() || !awaiting_maintenance_.empty() || !needs_maintenance()) return;
+  // A member with the settings of another datacenter would sign as that one.
+  const bool is_in_charge = context_.live.is_leader() && contradicted_datacenter(context_.live.view()).empty();
+  if (!is_in_charge || !needs_maintenance()) return outdated_.end();
+  if (!awaiting_maintenance_.empty()) return;
   maintain([this](const Result<>& maintained) {
-    const std::string problem = maintained ? "" : printable(maintained.error().message.substr(0, 500));
-    const bool is_repeated = std::exchange(problem_, problem) == problem;
-    if (maintained || is_repeated) return;
-    context_.log.warn("the certificate authority of the mesh is not up to date: {}", problem);
+    if (maintained) return;
+    outdated_.raise("the certificate authority of the mesh is not up to date: {}",
+                    printable(maintained.error().message.substr(0, 500)));
   });
 }
 

@@ -16,6 +16,7 @@
 
 #include "api/consul/connect/leaf_source.h"
 #include "api/consul/routes.h"
+#include "foundation/base/lasting_warning.h"
 #include "foundation/env/timer.h"
 
 namespace witan::api::consul {
@@ -78,7 +79,7 @@ class Authority final : public LeafSource, private ViewObserver {
   WaitPtr intermediate_request_;
   std::vector<Done> awaiting_roots_;
   WaitPtr roots_request_;
-  std::string problem_;     // the last one that was logged
+  LastingWarning outdated_{context_.log, "mesh_authority_outdated"};
   bool lacks_key_ = false;  // this member cannot unseal the signer's key
   Instant second_begin_;
   int64_t signatures_ = 0;  // since `second_begin_`

@@ -46,10 +46,10 @@ void InitialEntries::create_next() {
 
 void InitialEntries::finish(const Result<>& created) {
   // A cluster often has no leader yet when a member starts.
-  const bool is_logged = !created && created.error().code != Code::Unavailable;
-  if (is_logged && std::exchange(logged_error_, created.error().message) != created.error().message) {
-    context_.log.warn("an entry of config_entries.bootstrap was not created: {}", logged_error_);
+  if (!created && created.error().code != Code::Unavailable) {
+    failure_.raise("an entry of config_entries.bootstrap was not created: {}", created.error().message);
   }
+  if (created) failure_.end();
   // An entry that cannot be created must not hold up the later entries.
   const bool is_done = created || created.error().code == Code::Exists || created.error().code == Code::OutOfRange;
   if (is_done) waiting_ = waiting_.subspan(1);

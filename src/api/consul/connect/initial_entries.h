@@ -6,6 +6,7 @@
 #include <string>
 
 #include "api/consul/context.h"
+#include "foundation/base/lasting_warning.h"
 #include "foundation/env/timer.h"
 
 namespace witan::api::consul {
@@ -21,7 +22,7 @@ class InitialEntries {
 
   Context& context_;
   std::span<const std::string> waiting_;
-  std::string logged_error_;  // so that a lasting failure has one line in the log
+  LastingWarning failure_{context_.log, "settings_not_stored"};
   env::Timer timer_;
   Guard guard_;
 };

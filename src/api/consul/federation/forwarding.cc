@@ -74,12 +74,6 @@ class Forwarding final : public Wait {
 };
 
 // True if the caller has credentials that are valid only in this datacenter.
-bool loses_identity(const Request& request, Context& context) {
-  const Credentials& caller = request.credentials;
-  const bool has_identity = !context.gate.token_of(caller).empty() || !caller.subject.value_or("").empty();
-  return has_identity && context.gate.exported_token(caller).empty();
-}
-
 // The other datacenter names the anonymous token in its denial, which would puzzle a caller with credentials. A
 // compressed body stays as it is.
 Respond explaining_denials(Respond respond, std::string datacenter) {
@@ -104,6 +98,11 @@ std::string named_datacenter(const Routed& routed, const Options& options) {
   if (name.empty() && routed.route->dc_in_body)
     name = wire::JsonDocument(routed.request.body).root()["Datacenter"].text();
   return name == options.datacenter ? "" : name;
+}
+
+bool loses_identity(const Credentials& caller, Context& context) {
+  const bool has_identity = !context.gate.token_of(caller).empty() || !caller.subject.value_or("").empty();
+  return has_identity && context.gate.exported_token(caller).empty();
 }
 
 std::string caller_headers(const Request& request, Context& context) {
@@ -143,7 +142,7 @@ WaitPtr forward_request(Context& context, const wire::Http1Request& http, const 
   forwarded.blocks = reads && options && options->index > store::Revision(0);
   if (forwarded.blocks) forwarded.wait = options->wait;
   if (routed.route->path == "/v1/snapshot") forwarded.wait = kLongestRemoteSnapshot;
-  if (loses_identity(request, context)) respond = explaining_denials(std::move(respond), datacenter);
+  if (loses_identity(request.credentials, context)) respond = explaining_denials(std::move(respond), datacenter);
   return send_to_datacenter(context, std::move(forwarded), std::move(respond));
 }
 

@@ -36,4 +36,7 @@ WaitPtr send_to_datacenter(Context& context, Forwarded forwarded, Respond respon
 WaitPtr forward_request(Context& context, const wire::Http1Request& http, const Routed& routed,
                         const std::string& datacenter, Respond respond);
 
+// True for a user or a local token, which is anonymous in other datacenters.
+bool loses_identity(const Credentials& caller, Context& context);
+
 }  // namespace witan::api::consul

@@ -279,14 +279,13 @@ void Replicator::store_receipt(const std::string& token) {
 }
 
 void Replicator::apply_tables() {
+  if (!tables_ || context_.gate.enforces()) open_access_.end();
   if (!tables_) return apply_keys();
-  const bool is_open = !context_.gate.enforces();
-  if (is_open && !warned_of_open_access_) {
-    context_.log.warn(
+  if (!context_.gate.enforces()) {
+    open_access_.raise(
         "access control is on in the primary datacenter and off here, so every client can make itself root "
         "and obtain the global tokens: switch access control on");
   }
-  warned_of_open_access_ = is_open;
   const auto step = [this](const auth::Tables& own, auth::Change& change) {
     return plan_table_step(own, *tables_, context_.live.view().options().datacenter, change);
   };

@@ -11,6 +11,7 @@
 #include "api/consul/federation/token_sweep.h"
 #include "api/consul/routes.h"
 #include "core/auth/tables.h"
+#include "foundation/base/lasting_warning.h"
 #include "foundation/env/timer.h"
 
 namespace witan::api::consul {
@@ -79,7 +80,7 @@ class Replicator final : private ViewObserver {
   TokenSweep sweep_{context_};
   Status status_;
   bool is_hashing_ = false;
-  bool warned_of_open_access_ = false;
+  LastingWarning open_access_{context_.log, "secondary_is_open"};
   Instant current_at_;  // the end of the last complete round, or the start of the leadership
   WaitPtr request_;
   env::Timer timer_;

@@ -20,6 +20,14 @@
 namespace witan::api::consul {
 namespace {
 
+// A parameter of a lookup of DNS that another datacenter has forwarded.
+constexpr const char* kFromOtherDatacenter = "forwarded";
+
+Result<> check_forwarded_lookup(const Request& request) {
+  if (!request.target.has(kFromOtherDatacenter)) return {};
+  return check_sight(request.clearance, request.target.get("service"));
+}
+
 template <class Record>
 std::string extract_row(const Record& record) {
   return wire::JsonWriter().value(wire::Texts{key_of(record), encode(record)}).take();
@@ -120,6 +128,7 @@ constexpr Route kSharedFetch = {.method = "GET", .path = kExtractPath, .read = e
 }  // namespace
 
 const Route* convert_to_shared_fetch(Request& request, const View& view) {
+  if (!check_forwarded_lookup(request)) return nullptr;
   wire::Target& target = request.target;
   const bool is_local = target.get("in").empty() || target.get("in") == view.options().datacenter;
   const std::string service(service_of_part(target));
@@ -156,6 +165,17 @@ Reply records_reply(std::vector<registry::Instance> instances, RecordIds ids) {
   return reply;
 }
 
+Result<> check_sight(const Clearance& clearance, std::string_view service) {
+  if (!clearance.limited()) return {};
+  const auto reads_some = [&](auth::Resource resource) {
+    return clearance.rights->allows_some(resource, auth::Verb::Read, {});
+  };
+  if (reads_some(auth::Resource::Node) && (service.empty() || clearance.may_read(auth::Resource::Service, service)))
+    return {};
+  return fail(Code::Refused,
+              fmt::format("{}: the caller lacks node:read or service:read in this datacenter", discovery::kDenied));
+}
+
 WaitPtr fetch_part(const Request& request, Context& context, Respond respond) {
   const View& view = context.live.view();
   const std::string_view datacenter = request.target.get("in");
@@ -163,13 +183,15 @@ WaitPtr fetch_part(const Request& request, Context& context, Respond respond) {
     respond(fail(Code::Unavailable, "No cluster leader"));
   } else if (datacenter.empty() || datacenter == view.options().datacenter) {
     if (request.target.has("query")) return execute_for_dns(request, context, std::move(respond));
-    respond(extract(request, view));
+    const Result<> sighted = check_forwarded_lookup(request);
+    respond(sighted ? extract(request, view) : sighted.error());
   } else if (const bool known = context.federation->knows(datacenter); !known || request.target.has("exists")) {
     respond(json_reply(dns::part_head(known ? datacenter : "") + "[]}"));
   } else {
     Forwarded forwarded{.datacenter = std::string(datacenter), .path = std::string(kExtractPath)};
     forwarded.parameters = request.target.parameters;
     std::erase_if(forwarded.parameters, [](const auto& parameter) { return parameter.first == "in"; });
+    forwarded.parameters.emplace_back(kFromOtherDatacenter, "");
     forwarded.headers = caller_headers(request, context);
     if (request.format.gzip) forwarded.headers += kAcceptGzip;
     return send_to_datacenter(context, std::move(forwarded), std::move(respond));

@@ -26,4 +26,8 @@ std::string version_of(const View& view);
 // False if the topics are certainly unchanged since `version`, which may be any text.
 bool changed_since(const View& view, const store::KeyRange& topics, std::string_view version);
 
+// For the lookups of another datacenter, where a denial must not look like a service without instances. `service` may
+// be empty. Error: Refused, if the rights would hide every instance.
+Result<> check_sight(const Clearance& clearance, std::string_view service);
+
 }  // namespace witan::api::consul

@@ -5,6 +5,7 @@
 #include <absl/strings/ascii.h>
 
 #include "api/consul/acl/gate.h"
+#include "api/consul/federation/datacenter_name.h"
 #include "api/consul/federation/federation.h"
 #include "api/consul/link/extract.h"
 #include "foundation/wire/consul_failover.h"
@@ -39,7 +40,7 @@ std::string MemberAnswerer::resolve(std::string_view message, dns::DnsTransport 
   const View& view = context_.live.view();
   resolver_.set_reader(context_.gate.dns_clearance());
   const auto source = [&](const dns::DnsNeed& need) -> dns::DnsPart {
-    if (!view.ready()) return {};
+    if (!view.ready() || !check_datacenter(view)) return {};
     explain_missing_rights();
     if (context_.gate.on_trial()) context_.gate.try_out(need);
     if (need.is_plain()) return {&view.catalog()};

@@ -10,12 +10,16 @@
 #include <absl/strings/escaping.h>
 #include <absl/strings/match.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "api/consul/acl/gate.h"
 #include "api/consul/connect/authority.h"
 #include "api/consul/link/extract.h"
 #include "api/consul/link/protocol.h"
+#include "api/consul/prepared/failover_check.h"
 #include "foundation/base/json.h"
+#include "foundation/base/printable.h"
+#include "foundation/wire/report_keys.h"
 
 namespace witan::api::consul {
 namespace {
@@ -26,6 +30,7 @@ using registry::kOriginAgent;
 constexpr Duration kReportTick = milliseconds(100);
 // A member that has known no leader for this long does not let a report wait for one.
 constexpr Duration kLongestElection = seconds(1);
+constexpr size_t kMostWarningBytes = 300;
 
 // ---- Reports
 
@@ -36,24 +41,29 @@ struct AgentReport {
   std::string since;            // the version of the view at which the agent knew the digests of its records
   bool published = false;       // the statuses in the catalog are those of the agent
   bool routine = false;
+  std::string warnings;  // the names of the lasting ones
+  bool dns_has_this_token = false;
   Author author;
 };
 
 Result<AgentReport> parse_report(const Request& request) {
   const wire::JsonDocument document(request.body);
   const wire::Json in = document.root();
-  AgentReport report{.node = {.name = request.caller.agent,
-                              .id = in["id"].text(),
-                              .address = request.caller.address,
-                              .tagged_addresses = {{"lan", request.caller.address}, {"wan", request.caller.address}},
-                              .meta = in["meta"].text_map(),
-                              .origin = std::string(kOriginAgent)},
-                     .datacenter = in["datacenter"].text(),
-                     .any_datacenter = in["any_datacenter"].flag(),
-                     .since = in["since"].text(),
-                     .published = in["published"].flag(),
-                     .routine = in["routine"].flag(),
-                     .author = request.author};
+  AgentReport report{
+      .node = {.name = request.caller.agent,
+               .id = in["id"].text(),
+               .address = request.caller.address,
+               .tagged_addresses = {{"lan", request.caller.address}, {"wan", request.caller.address}},
+               .meta = in["meta"].text_map(),
+               .origin = std::string(kOriginAgent)},
+      .datacenter = in["datacenter"].text(),
+      .any_datacenter = in["any_datacenter"].flag(),
+      .since = in["since"].text(),
+      .published = in["published"].flag(),
+      .routine = in["routine"].flag(),
+      .warnings = fmt::format("{}", fmt::join(in["warnings"].texts(), ", ")).substr(0, kMostWarningBytes),
+      .dns_has_this_token = in["dns_has_this_token"].flag(),
+      .author = request.author};
   TRY(document.check());
   if (report.node.name.empty() || report.node.id.empty()) return fail(Code::Invalid, "the agent has no name or no id");
   return report;
@@ -103,12 +113,14 @@ Result<> keep_agent_alive(Draft& draft, const AgentReport& report) {
   if (known && node && node->meta == report.node.meta) draft.keep_health();
   TRY(put_node(draft, report.node));
   if (known && before->status == registry::Status::Critical && !report.published) return {};
+  std::string output = "Agent alive and reachable";
+  if (!report.warnings.empty()) output += fmt::format(". {}{}", wire::kWarningsInOutput, printable(report.warnings));
   return put_check(draft, {.node = report.node.name,
                            .id = std::string(registry::kMemberCheck),
                            .node_address = report.node.address,
                            .name = "Serf Health Status",
                            .status = registry::Status::Passing,
-                           .output = "Agent alive and reachable",
+                           .output = std::move(output),
                            .probe = {.kind = registry::CheckKind::Ttl, .ttl = kAgentTtl},
                            .origin = std::string(kOriginAgent)});
 }
@@ -161,6 +173,7 @@ void agent_report(const Request& request, Context& context, Respond respond) {
   Result<AgentReport> report = parse_report(request);
   if (!report) return respond(report.error());
   if (context.live.leaderless() > kLongestElection) return respond(fail(Code::Unavailable, "No cluster leader"));
+  if (report->dns_has_this_token) context.failover->on_token_of_agent(request.credentials);
   if (!report->routine) return commit_report(context, std::move(*report), std::move(respond));
   const Instant now = context.loop.now();
   context.loop.call_at(

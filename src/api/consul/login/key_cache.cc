@@ -37,8 +37,8 @@ void KeyCache::begin_fetch() {
 void KeyCache::on_fetched(Result<KeySet> keys) {
   running_.reset();
   pause_end_ = loop_.now() + kPause;
-  if (!keys && !is_failing_) log_.warn("the key server of the auth method {} fails: {}", method_, keys.error().message);
-  is_failing_ = !keys;
+  keys ? failure_.end()
+       : failure_.raise("the key server of the auth method {} fails: {}", method_, keys.error().message);
   if (keys) {
     keys_ = std::move(*keys);
     keys_end_ = loop_.now() + kMaxAge;
@@ -46,7 +46,7 @@ void KeyCache::on_fetched(Result<KeySet> keys) {
   const Error outage{Code::Unavailable,
                      "the key server of the auth method fails; the log of this server has the cause"};
   for (Waiting& one : std::exchange(of_this_fetch_, {})) {
-    if (is_failing_) {
+    if (failure_.is_raised()) {
       one.done(outage);
     } else {
       one.done(knows_key_of(one.jwt) ? Result<>() : wrong_signature());

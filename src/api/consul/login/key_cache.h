@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 #include "api/consul/login/key_fetch.h"
+#include "foundation/base/lasting_warning.h"
 #include "foundation/base/log.h"
 #include "foundation/env/timer.h"
 
@@ -54,7 +55,7 @@ class KeyCache {
   KeySet keys_;
   Instant keys_end_;
   Instant pause_end_;
-  bool is_failing_ = false;
+  LastingWarning failure_{log_, "key_server_fails"};
   std::unique_ptr<env::Operation> running_;
   std::vector<Waiting> of_this_fetch_;  // empty without `running_`
   std::vector<Waiting> of_next_fetch_;

@@ -141,6 +141,7 @@ class Execution final : public Wait {
                         .body = body.field("Seed", order_.seed).close('}').take()};
     remote_ = send_to_datacenter(context_, std::move(forwarded), [this](Result<Reply> reply) {
       if (!reply || reply->status >= 500 || reply->status == 429) unreachable_.push_back(candidates_.front());
+      if (reply && reply->status == 403) unreachable_.push_back(candidates_.front() + std::string(wire::kDeniedMark));
       Result<std::string> list = body_of(std::move(reply));
       if (list && list->starts_with('[') && list->size() > std::string_view("[]\n").size()) {
         return succeed(candidates_.front(), json_reply(std::move(*list)));
@@ -206,6 +207,7 @@ Result<Reply> select_for_datacenter(const Request& request, const View& view) {
   const SelectOrder order{read_selection(in), in["ForDNS"].flag(), in["Limit"].number<uint64_t>(), "",
                           in["Seed"].number<uint64_t>()};
   TRY(body.check());
+  TRY(check_sight(request.clearance, order.selection.service));
   return select_instances(view, request.clearance, order);
 }
 

@@ -63,6 +63,19 @@ void ClusterClock::set_members(const raft::Configuration& configuration) {
   }
 }
 
+void ClusterClock::heard_error(MemberId leader, int64_t error_ms) {
+  constexpr int64_t kLargestErrorMs = int64_t{1} << 50;  // keeps the sums from overflowing
+  const auto found = readings_.find(leader);
+  if (found == readings_.end() || !found->second.known) return;
+  reported_ms_ = found->second.best_ms() + std::clamp(error_ms, -kLargestErrorMs, kLargestErrorMs);
+}
+
+int64_t ClusterClock::reported_error_ms(Instant now, WallTime own) const {
+  constexpr int64_t kLongestDelayMs = 5000;
+  const int64_t error_ms = reported_ms_ ? *reported_ms_ + to_ms(now) - own.ms : 0;
+  return std::abs(error_ms) > kLongestDelayMs ? error_ms : 0;
+}
+
 void ClusterClock::applied(WallTime stamp, Instant now) {
   if (stamp <= newest_) return;
   newest_ = stamp;

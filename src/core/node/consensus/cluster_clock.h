@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <optional>
 
 #include "core/node/client.h"
 #include "core/raft/types.h"
@@ -37,6 +38,13 @@ class ClusterClock {
   WallTime time(Instant now, WallTime own) const;
   // How far that time is ahead of the clocks, which have been set back. Only a leader knows enough clocks.
   int64_t stamps_ahead_ms(Instant now, WallTime own) const { return time(now, own).ms - agreed(now, own).ms; }
+  // On a leader: by how much the clocks of a majority are ahead of this member's.
+  int64_t own_error_ms(Instant now, WallTime own) const { return agreed(now, own).ms - own.ms; }
+  // A follower hears only its leader, which therefore reports its own_error_ms(). Call after heard().
+  void heard_error(MemberId leader, int64_t error_ms);
+  // On any other member: the same, by the last report of a leader. 0 without a report, and for a small error, which
+  // the delays of messages may have caused.
+  int64_t reported_error_ms(Instant now, WallTime own) const;
   ClockReport report(Instant now, WallTime own) const;
 
  private:
@@ -64,6 +72,7 @@ class ClusterClock {
   std::map<MemberId, Reading> readings_;  // of all other members
   WallTime newest_;                       // the largest stamp that was returned or applied
   Instant newest_at_;                     // when newest_ was set
+  std::optional<int64_t> reported_ms_;    // the time of the majority, as the distance of a Reading
   Instant warned_of_own_;
   Instant warned_of_newest_;
 };

@@ -81,6 +81,9 @@ void Consensus::on_raft_status(const raft::Status& before, const raft::Status& n
     }
   }
   if (before.leader != now.leader) seeds_->set_serving(now.leader != kNoMember);
+  const bool leads = now.role == raft::Role::Leader;
+  if (leads && before.role != now.role && now.term.value != invited_in_.value + 1) ++unplanned_elections_;
+  if (!leads) pruning_.on_leadership_lost();
   if (now.leader != kNoMember) gate_->on_leader();
   if (before.role != raft::Role::Leader && now.role == raft::Role::Leader) leader_stats_.restart(loop_.now());
   transfer_.on_raft_status(before, now);
@@ -163,6 +166,12 @@ void Consensus::clocks(Function<void(ClockReport)> done) {
   done(std::move(report));
 }
 
+Duration Consensus::clock_error() const {
+  const Instant now = loop_.now();
+  const WallTime own = loop_.wall();
+  return milliseconds(driver_.is_leader() ? clock_.own_error_ms(now, own) : clock_.reported_error_ms(now, own));
+}
+
 void Consensus::measure(env::MetricPage& page) const {
   using enum env::MetricKind;
   constexpr env::Metric kDiskWait{"witan_disk_wait_seconds", Gauge, "Age of the unfinished write of the log."};
@@ -174,7 +183,10 @@ void Consensus::measure(env::MetricPage& page) const {
   constexpr env::Metric kStampsAhead{
       "witan_timestamps_ahead_seconds", Gauge,
       "On the leader: how far the times of new writes are ahead of the members' clocks."};
+  constexpr env::Metric kElections{"witan_unplanned_elections_total", Counter,
+                                   "Elections that this member has won without a hand-over by the former leader."};
   const auto in_seconds = [](Duration span) { return std::chrono::duration<double>(span).count(); };
+  page.add(kElections, static_cast<double>(unplanned_elections_));
   if (seeds_) seeds_->measure(page);
   progress_.measure(page);
   if (driver_.is_leader()) {
@@ -251,7 +263,9 @@ void Consensus::on_call(MemberId from, peer::Call call, peer::Responder respond)
     case CallKind::AskMembers: return membership_.answer_members(from, std::move(respond));
     case CallKind::Join: return membership_.answer_join(from, call, std::move(respond));
     case CallKind::Admit: return admissions_.answer(from, call, std::move(respond));
-    case CallKind::Whereabouts: return finder_->answer(call, seeds_->served(), std::move(respond));
+    case CallKind::Whereabouts:
+      seeds_->on_call(call);
+      return finder_->answer(call, seeds_->served(), std::move(respond));
     case CallKind::Pace: return respond(encode_pace(pace_.own()));
     case CallKind::Report:
       if (reporter_) return reporter_(std::move(respond));
@@ -276,6 +290,7 @@ void Consensus::on_message(raft::Envelope envelope) {
     return state_.post(&StatePort::fatal, std::move(checked.error()));
   }
   clock_.heard(envelope.from, envelope.clock, loop_.now(), loop_.wall());
+  if (envelope.report.knows_clocks) clock_.heard_error(envelope.from, envelope.report.clock_error_ms);
   const raft::Levels levels = MemberLevels::of_sender(envelope);
   levels_.heard(envelope.from, levels.limit, loop_.now());
   // Posted before the entries that this message commits, so that they are applied as the sender applies them.
@@ -286,6 +301,7 @@ void Consensus::on_message(raft::Envelope envelope) {
   progress_.on_report(envelope.from, envelope.report);
   // Two unfit members would otherwise hand the leadership back and forth.
   if (progress_.is_unfit() && std::holds_alternative<raft::TimeoutNow>(envelope.message)) return;
+  if (std::holds_alternative<raft::TimeoutNow>(envelope.message)) invited_in_ = driver_.status().term;
   gate_->receive(std::move(envelope));
 }
 

@@ -135,6 +135,8 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
     transfer_.transfer(to, std::move(done));
   }
   void leader_stats(Function<void(std::optional<StateStats::Leader>)> done) override;
+  // See Node::clock_error().
+  Duration clock_error() const;
   void clocks(Function<void(ClockReport)> done) override;
   void common_level(Function<void(CommonLevel)> done) override {
     done(levels_.common(driver_.raft().configuration(), loop_.now()));
@@ -189,6 +191,8 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
 
   RaftDriver driver_;
   ClusterClock clock_;
+  raft::Term invited_in_;  // the last term whose leader has asked this member to take over
+  uint64_t unplanned_elections_ = 0;
   MemberLevels levels_{options_.raft.id, options_.levels.limit, options_.raft.election};
   uint32_t first_level_heard_ = 0;  // the highest that a member has reported
   LeaderStats leader_stats_;
@@ -201,7 +205,8 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
   FollowerWatch followers_{options_.raft.election};
   PaceWatch pace_;
   LeaderCalls leader_calls_;
-  ProgressWatch progress_{{driver_, log_, leader_calls_, options_.leaves_when_slow, options_.on_progress, logger_}};
+  ProgressWatch progress_{
+      {driver_, log_, leader_calls_, clock_, options_.leaves_when_slow, options_.on_progress, logger_}};
   Autopilot autopilot_{
       {driver_, followers_, membership_, transfer_, pace_, progress_, options_.leaves_when_slow, logger_}};
   WantedNames wanted_;

@@ -12,7 +12,7 @@ namespace witan::node {
 Inquiry::Inquiry(const FinderOptions& options, env::Loop& loop, peer::Peers& peers, Question question, Task on_progress)
     : options_(options), peers_(peers), question_(std::move(question)), begun_(loop.now()),
       on_progress_(std::move(on_progress)), resolver_(loop, options.names) {
-  for (const std::string& address : question_.addresses) ask(address);
+  for (const std::string& address : question_.addresses) ask(address, question_.inquirer);
   resolver_.resolve(options.seeds, [this](std::set<std::string> resolved) { on_resolved(std::move(resolved)); });
 }
 
@@ -25,12 +25,13 @@ void Inquiry::on_resolved(std::set<std::string> resolved) {
   seeds_ = std::move(resolved);
   seeds_.merge(seeds_without_names(options_));
   for (const std::string& seed : seeds_) {
-    if (!question_.addresses.contains(seed) && !question_.skipped_seeds.contains(seed)) ask(seed);
+    if (!question_.addresses.contains(seed) && !question_.skipped_seeds.contains(seed))
+      ask(seed, question_.inquirer_at_seeds.value_or(question_.inquirer));
   }
   on_progress_();
 }
 
-void Inquiry::ask(const std::string& text) {
+void Inquiry::ask(const std::string& text, const Inquirer& inquirer) {
   const Result<env::Address> address = env::parse_address(text);
   if (!address) return;
   awaited_.insert(text);
@@ -40,8 +41,7 @@ void Inquiry::ask(const std::string& text) {
     if (auto report = founding::decode_report(reply ? reply->view() : "")) reports_.emplace(text, std::move(*report));
     on_progress_();
   };
-  peers_.call_address(*address, whereabouts_call(question_.inquirer), options_.election,
-                      guard_.wrap(std::move(answered)));
+  peers_.call_address(*address, whereabouts_call(inquirer), options_.election, guard_.wrap(std::move(answered)));
 }
 
 }  // namespace witan::node

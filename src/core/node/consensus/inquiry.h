@@ -3,6 +3,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -17,6 +18,7 @@ class Inquiry {
     std::set<std::string> addresses{};  // asked at once, without a wait for DNS
     std::set<std::string> skipped_seeds{};
     Inquirer inquirer{};
+    std::optional<Inquirer> inquirer_at_seeds{};  // replaces `inquirer` for the seeds that are not among `addresses`
   };
 
   // `on_progress` runs after DNS has answered, and after each answer or failure of a server, which has one election
@@ -34,7 +36,7 @@ class Inquiry {
 
  private:
   void on_resolved(std::set<std::string> resolved);
-  void ask(const std::string& text);
+  void ask(const std::string& text, const Inquirer& inquirer);
 
   const FinderOptions& options_;
   peer::Peers& peers_;

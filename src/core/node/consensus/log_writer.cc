@@ -52,7 +52,7 @@ void LogWriter::start() {
         }
         work->result = log->append(batches);
         work->bytes = log->bytes();
-        work->is_lost = work->uses_disk && !log->is_in_place();
+        work->is_lost = work->uses_disk && !log->is_in_place() && !planted(Bug::LostDirectoryUnnoticed);
       },
       [this, work, begun = *busy_since_] {
         is_lost_ = is_lost_ || work->is_lost;

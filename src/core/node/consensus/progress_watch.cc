@@ -194,7 +194,9 @@ raft::Report ProgressWatch::own_report() const {
           .has_slow_disk = parts_.log.is_lost() || now() < slow_disk_counts_until_,
           .needs_leader_for_quorum = !is_quorum(driver.raft().configuration(), is_reached),
           .complains = now() < complaint_counts_until_,
-          .avoids_leading = judgement_.campaign_delay > Duration::zero()};
+          .avoids_leading = judgement_.campaign_delay > Duration::zero(),
+          .knows_clocks = driver.is_leader(),
+          .clock_error_ms = driver.is_leader() ? parts_.clock.own_error_ms(now(), driver.loop().wall()) : 0};
 }
 
 bool ProgressWatch::avoids_leading(MemberId member) const {
@@ -247,6 +249,9 @@ void ProgressWatch::steer_raft(const Judgement& judgement) {
 void ProgressWatch::measure(env::MetricPage& page) const {
   constexpr env::Metric kStalled{"witan_member_stalled", env::MetricKind::Gauge,
                                  "1 while this member makes no progress, by cause."};
+  constexpr env::Metric kDiskHangs{"witan_disk_hangs", env::MetricKind::Gauge,
+                                   "1 while the log of this member accepts no writes."};
+  page.add(kDiskHangs, progress_.disk_hangs ? 1 : 0);
   for (const StallText& text : std::span(kStallTexts).subspan(1)) {
     page.add(kStalled, &text == &text_of(progress_.stall) ? 1 : 0, fmt::format(R"(cause="{}")", text.label));
   }

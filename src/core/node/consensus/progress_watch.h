@@ -15,6 +15,7 @@
 #include <span>
 #include <utility>
 
+#include "core/node/consensus/cluster_clock.h"
 #include "core/node/consensus/leader_calls.h"
 #include "core/node/consensus/log_writer.h"
 #include "core/node/consensus/progress_rules.h"
@@ -70,6 +71,7 @@ class ProgressWatch {
     RaftDriver& driver;
     const LogWriter& log;
     const LeaderCalls& calls;
+    const ClusterClock& clock;
     bool leaves_when_slow = true;
     std::function<void(const MemberProgress&)> on_change;
     Logger logger;

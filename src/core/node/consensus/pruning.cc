@@ -46,17 +46,13 @@ const MemberInfo* Pruning::unwanted_member(const Members& members) {
     if (!member.is_learner || member.is_spare) missing.erase(member.name);
     if (!member.name.empty() && !parts_.wanted.contains(member.name)) unwanted.push_back(&member);
   }
+  if (unwanted.empty() || missing.empty()) waiting_.end();
   if (unwanted.empty()) return nullptr;
   // All wanted members join first. So a misspelt name removes nobody, and a new voter comes before an old one goes.
   if (!missing.empty()) {
-    if (awaited_ != *missing.begin()) {
-      parts_.log.warn("{} is not removed until {} of --members-file has joined", unwanted.front()->name,
-                      *missing.begin());
-    }
-    awaited_ = *missing.begin();
+    waiting_.raise("{} is not removed until {} of --members-file has joined", unwanted.front()->name, *missing.begin());
     return nullptr;
   }
-  awaited_.clear();
   // The removal of a silent member never costs the quorum. The leader goes last, so that one election is enough.
   return std::ranges::max(unwanted, {}, [this](const MemberInfo* member) {
     return std::pair(member->id != parts_.driver.self(), parts_.followers.of(member->id).silent);

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "core/node/consensus/admissions.h"
+#include "foundation/base/lasting_warning.h"
 #include "foundation/base/log.h"
 
 namespace witan::node {
@@ -19,6 +20,7 @@ class Pruning {
 
   // Starts at most one change, and none while another change is in progress. Called at the leader's heartbeats.
   void run();
+  void on_leadership_lost() { waiting_.end(); }
 
  private:
   using Members = std::vector<MemberInfo>;
@@ -36,7 +38,7 @@ class Pruning {
   const Admissions::Parts parts_;
   bool is_busy_ = false;
   Instant next_run_;
-  std::string awaited_;  // the wanted name for which a removal waits, so that the warning is logged once
+  LastingWarning waiting_{parts_.log, "removal_waits"};
 };
 
 }  // namespace witan::node

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/node/state/reporters.h"
 #include "core/node/state/state_machine.h"
 #include "foundation/base/printable.h"
 #include "foundation/env/metrics.h"
@@ -73,6 +74,20 @@ constexpr Metric kClock{"witan_clock_seconds", Gauge,
 
 constexpr Duration kSlow = milliseconds(100);
 
+constexpr Metric kBackupUnconfirmed{"witan_backup_unconfirmed", env::MetricKind::Gauge,
+                                    "1 if the newest backup is a download by etcdctl or a similar client."};
+
+// The reasons for which the cluster refuses writes.
+void measure_refusals(env::MetricPage& page, const Status& status) {
+  constexpr Metric kHeld{"witan_writes_held", env::MetricKind::Gauge, "1 while writes are held after a restore."};
+  constexpr Metric kAlarm{"witan_alarm", env::MetricKind::Gauge, "1 for each active alarm, by `kind` and `member`."};
+  page.add(kHeld, status.holds_writes ? 1 : 0);
+  for (const store::AlarmChange& alarm : status.alarms) {
+    const char* const kind = alarm.kind == store::AlarmKind::NoSpace ? "NOSPACE" : "CORRUPT";
+    page.add(kAlarm, 1, fmt::format(R"(kind="{}",member="{:x}")", kind, alarm.member.value));
+  }
+}
+
 void measure_quota(env::MetricPage& page, const store::PrefixQuota& quota) {
   constexpr Metric kUsed{"witan_prefix_quota_used", Gauge, "Bytes, keys, memory or history of a prefix with a quota."};
   constexpr Metric kLimit{"witan_prefix_quota_limit", Gauge,
@@ -109,7 +124,7 @@ BackupAge::Readings StateMachine::backup_readings() const {
       .covered = store_->backups().covered, .stamp = store_->largest_stamp(), .wall = loop_.wall(), .now = loop_.now()};
 }
 
-void StateMachine::measure(env::MetricPage& page) const {
+void StateMachine::measure(env::MetricPage& page, uint64_t cluster_id) const {
   const auto add = [&](const Metric& metric, auto value) { page.add(metric, static_cast<double>(value)); };
   const Status status = this->status();
   const store::Usage usage = store_->usage();
@@ -146,11 +161,14 @@ void StateMachine::measure(env::MetricPage& page) const {
   add(kHoldLeft, std::chrono::ceil<seconds>(restore_steps_.hold_left(*store_).value_or(Duration())).count());
   add(kMaxLevel, options_.max_feature_level);
   add(kAlarms, status.alarms.size());
+  measure_refusals(page, status);
+  measure_reporters(page, *store_, cluster_id);
   add(kAccessEnabled, store_->access()->settings.enabled ? 1 : 0);
   page.add(kClock, static_cast<double>(loop_.wall().ms) / 1000);
   for (const store::PrefixQuota& quota : store_->quotas()) measure_quota(page, quota);
   const bool has_backup = store_->backups().covered.ms != 0;
   add(kBackupKnown, has_backup);
+  add(kBackupUnconfirmed, store_->backups().is_download);
   if (has_backup) page.add(kBackupAge, static_cast<double>(backup_age_.age_ms(backup_readings())) / 1000);
   times_.measure(page);
   proposer_.turns().measure(loop_.now(), page);

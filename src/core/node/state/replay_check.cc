@@ -97,10 +97,8 @@ void ReplayCheck::write(const store::Store& store, raft::Term term) {
   worker_.run([disk = &disk_, path = data_dir_, state, result] { *result = write_applied_state(*disk, path, state); },
               [this, result] {
                 writing_ = false;
-                if (!*result && !failing_) {
-                  logger_.warn("the next start cannot check all of its replay: {}", result->error().message);
-                }
-                failing_ = !*result;
+                if (*result) return failure_.end();
+                failure_.raise("the next start cannot check all of its replay: {}", result->error().message);
               });
 }
 

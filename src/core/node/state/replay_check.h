@@ -8,6 +8,7 @@
 
 #include "core/raft/types.h"
 #include "core/store/store.h"
+#include "foundation/base/lasting_warning.h"
 #include "foundation/base/log.h"
 #include "foundation/env/disk.h"
 #include "foundation/env/loop.h"
@@ -64,7 +65,7 @@ class ReplayCheck {
   std::optional<AppliedState> expected_;
   AppliedState recorded_;
   bool writing_ = false;
-  bool failing_ = false;  // the last write has failed, and this was logged
+  LastingWarning failure_{logger_, "replay_unchecked"};
 };
 
 }  // namespace witan::node

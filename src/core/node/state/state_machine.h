@@ -104,7 +104,7 @@ class StateMachine final : public StatePort, public RequestPort {
   // The number of client requests without an answer.
   size_t pending() const;
   // Adds the state machine's metrics, which measure.cc defines.
-  void measure(env::MetricPage& page) const;
+  void measure(env::MetricPage& page, uint64_t cluster_id) const;
 
   // RequestPort
   void submit(ClientId client, Instant sent, std::vector<Submission> submissions) override;

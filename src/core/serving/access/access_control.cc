@@ -49,7 +49,7 @@ void AccessControl::verify(Login login, Function<void(Result<std::string>)> done
   std::string subject = user == nullptr ? "" : auth::user_subject(user->name, user->credentials);
   auto answer = [this, subject = std::move(subject), done = std::move(done)](const Result<bool>& matches) mutable {
     if (!matches) return done(matches.error());
-    if (*matches && judge().standing_if_enabled(subject, loop_.wall()).known) return done(std::move(subject));
+    if (*matches && judge().standing_if_enabled(subject, now()).known) return done(std::move(subject));
     done(fail(Code::Refused, "the name or the password is wrong"));
   };
   if (user == nullptr && !login.hides_users) {
@@ -60,11 +60,11 @@ void AccessControl::verify(Login login, Function<void(Result<std::string>)> done
 }
 
 std::optional<std::string> AccessControl::issue_token(std::string_view user) const {
-  return tokens_.issue(judge().tables(), user, loop_.wall());
+  return tokens_.issue(judge().tables(), user, now());
 }
 
 std::optional<std::string> AccessControl::subject_of_token(std::string_view token) {
-  return tokens_.verify(judge().tables(), token, loop_.wall());
+  return tokens_.verify(judge().tables(), token, now());
 }
 
 std::optional<std::string> AccessControl::subject_of_any_token(std::string_view token) {

@@ -49,9 +49,11 @@ class AccessControl {
 
   const AccessOptions& options() const { return options_; }
   env::Loop& loop() const { return loop_; }
+  // The time for the expiry of tokens.
+  WallTime now() const { return options_.time == nullptr ? loop_.wall() : options_.time->at(loop_.wall()); }
   const auth::Judge& judge() const { return client_.judge(); }
   bool enabled() const { return judge().enabled(); }
-  auth::Standing standing(std::string_view subject) const { return judge().standing(subject, loop_.wall()); }
+  auth::Standing standing(std::string_view subject) const { return judge().standing(subject, now()); }
 
   // ---- Logins
   // Checks a password against current tables, or against this member's if there is no leader and `may_be_stale` is
@@ -92,7 +94,7 @@ class AccessControl {
   Result<> start_trial(auth::Change& change);
   bool on_trial() const { return judge().on_trial(); }
   auth::Standing standing_if_enabled(std::string_view subject) const {
-    return judge().standing_if_enabled(subject, loop_.wall());
+    return judge().standing_if_enabled(subject, now());
   }
   // Has no effect outside a trial.
   void note_missing(const auth::TriedCaller& caller, const auth::MissingRight& missing) const {

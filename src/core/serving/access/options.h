@@ -10,6 +10,7 @@
 
 #include "core/auth/password.h"
 #include "core/auth/signing.h"
+#include "core/serving/access/cluster_time.h"
 #include "core/serving/access/user_limits.h"
 #include "foundation/base/time.h"
 #include "foundation/env/loop.h"
@@ -36,6 +37,7 @@ struct AccessOptions {
   Duration token_ttl = seconds(300);
   std::shared_ptr<const auth::Signer> jwt;  // null: logins get simple tokens
   std::shared_ptr<TokenUses> token_uses;    // null: a use extends a token only for its own front end
+  std::shared_ptr<ClusterTime> time;        // null: the member's own clock counts
   std::shared_ptr<UserLimits> limits;       // null: none
   // Takes one line of the audit log, without its end. Must not block. Null: there is no such log.
   std::function<void(std::string line)> audit;

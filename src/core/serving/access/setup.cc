@@ -74,17 +74,17 @@ void AccessSetup::on_changed(const Result<>& changed) {
   if (!changed) {
     // The first attempt of a new cluster can precede the mark of its feature level, so only a retry is logged.
     const bool is_retry = std::exchange(has_failed_, true);
-    if (is_retry && std::exchange(problem_, changed.error().message) != changed.error().message && !stopped_) {
-      log_.warn("the settings of access control are not stored yet: {}", problem_);
-    }
+    if (is_retry && !stopped_)
+      failure_.raise("the settings of access control are not stored yet: {}", changed.error().message);
     return retry_.start(seconds(1), [this] {
       busy_ = false;
       run();
     });
   }
   busy_ = false;
+  failure_.end();
   if (wishes_.root_password) {
-    log_.warn("the user root has the password of --reset-root-password-file now; remove that flag");
+    reset_.raise("the user root has the password of --reset-root-password-file now; remove that flag");
     access_.audit(
         {.api = "server", .operation = "ResetRootPassword", .subject = auth::kMemberSubject, .target = auth::kRoot});
     wishes_.root_password.reset();

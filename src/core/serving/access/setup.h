@@ -10,6 +10,7 @@
 
 #include "core/serving/access/access_control.h"
 #include "core/serving/front_end.h"
+#include "foundation/base/lasting_warning.h"
 #include "foundation/base/log.h"
 #include "foundation/env/timer.h"
 
@@ -60,7 +61,8 @@ class AccessSetup final : public FrontEnd, private node::ChangeListener {
   std::string root_hash_;
   const Logger log_;
   env::Timer retry_;
-  std::string problem_;
+  LastingWarning failure_{log_, "settings_not_stored"};
+  LastingWarning reset_{log_, "root_password_reset"};
   bool is_first_ = wishes_.any();
   bool has_failed_ = false;
   bool busy_ = false;

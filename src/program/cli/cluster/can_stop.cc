@@ -14,7 +14,7 @@
 #include "program/cli/status.h"
 #include "program/cli/terminal.h"
 #include "services/status/links.h"
-#include "services/status/setting_warnings.h"
+#include "services/status/rules.h"
 
 namespace witan::cli {
 namespace {
@@ -72,8 +72,10 @@ Result<std::string> judge_after_probe(const ClusterQuery& query, const std::stri
   ClusterStatus cluster = query.once();
   const uint64_t stored = std::max(committed_in(cluster), committed_in(before) + 1);
   // Only a warning, because the clients may use other addresses than the seeds.
-  if (const std::string warning = health::seeds_warning(cluster); !warning.empty())
-    print_error("witan: warning: " + printable(warning));
+  for (const health::Finding& finding : health::findings_of(cluster)) {
+    if (finding.condition->rule == health::rules::missing_at_seeds)
+      print_error("witan: warning: " + printable(finding.line()));
+  }
   for (const Instant end = query.sender.now() + kCanStopPatience;; cluster = query.once()) {
     health::require_new_pongs(before, cluster);
     const MemberStatus member = TRY(member_in_status(cluster, name));

@@ -127,6 +127,7 @@ Result<int> consul_connect_proxy(const ConsulClient& client, const GoFlags& flag
   if (flags.is_on("register")) {
     registration.emplace(client, *options.plan, flags.text("register-id"), Logger(sink.get(), "proxy"));
     if (options.keeps_trying) registration->keep_trying();
+    options.registered_as = registration->id();
   }
   TRY(run_proxy(client, std::move(options), registration, *sink));
   return 0;

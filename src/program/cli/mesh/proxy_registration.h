@@ -31,6 +31,8 @@ class ProxyRegistration {
   // Ends the thread, and deregisters the instance. Does nothing without start().
   Result<> finish();
 
+  const std::string& id() const { return id_; }
+
  private:
   // Registers the instance if necessary, and schedules the next call.
   void maintain();

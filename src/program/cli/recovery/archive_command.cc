@@ -27,6 +27,7 @@
 #include "program/cli/keep_trying.h"
 #include "program/cli/key_text.h"
 #include "program/cli/recovery/archive_reading.h"
+#include "program/cli/recovery/archiver_report.h"
 #include "program/cli/recovery/backup_place.h"
 #include "program/cli/recovery/moment.h"
 #include "program/cli/terminal.h"
@@ -88,6 +89,7 @@ class ArchiveRun {
   // When `end` is ready, copies the entries once more, and fails if that copy fails.
   Result<> run(const std::future<void>& end) {
     TRY(archiver_.check_keys());
+    if (!arguments_.has("--once")) status_report_.emplace(client_, folder_.path);
     Result<> result = follow_until(end);
     cluster_.stop_download();
     if (full_.valid()) full_.wait();
@@ -187,6 +189,7 @@ class ArchiveRun {
     const std::string trouble = result ? "" : result.error().message;
     if (trouble == trouble_) return;
     trouble_ = trouble;
+    if (status_report_) status_report_->set_failing(!result);
     if (!result) return print_error(fmt::format("witan: the archive falls behind: {}; trying again", trouble));
     if (archiver_.is_complete()) report("current", "the archive has caught up at " + text_of(archiver_.end()));
   }
@@ -208,6 +211,7 @@ class ArchiveRun {
   bool full_lacks_space_ = false;  // the disk has refused the last full backup
   std::future<void> deletion_;
   std::string trouble_;
+  std::optional<ArchiverReport> status_report_;  // none with --once
 };
 
 // Returns the exit code.

@@ -10,6 +10,7 @@
 #include "client/connection/messages.h"
 #include "core/auth/tables.h"
 #include "foundation/base/json.h"
+#include "foundation/wire/report_keys.h"
 #include "services/registry/records.h"
 
 namespace witan::cli {
@@ -78,7 +79,10 @@ class RightsBuilder {
     rights.rules.emplace(kRuleOfAdmin);
   }
 
-  void backup() { rights.roles.emplace_back(auth::kBackupRole); }
+  void backup() {
+    rights.roles.emplace_back(auth::kBackupRole);
+    add_prefix(ReadWrite, std::string(wire::kArchiverFolders));
+  }
 
   // The API servers of Kubernetes agree through this key on which of them compacts.
   void compact() {

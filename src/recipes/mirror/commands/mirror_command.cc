@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "client/connection/pager.h"
+#include "client/connection/reporter.h"
 #include "client/library/client_config.h"
 #include "core/serving/http_server.h"
 #include "foundation/os/address_order.h"
@@ -154,6 +155,14 @@ Result<mirror::Progress> mirror_until_end(const ClientCommand& command, const Ar
     destination.flush(seconds(1), [&] { process.loop.stop(); });
   };
   mirror::Mirror running(*process.source.api, destination, options, end, process.log());
+  std::optional<client::Reporter> reporter;
+  if (!options.once) {
+    const auto on_denied = [log = process.log()] {
+      log.warn("`witan status` cannot report this mirror; let it write {} in the destination", mirror::kMirrorRecords);
+    };
+    reporter.emplace(destination, mirror::folder_of_copy(process.prefixes.destination),
+                     client::Reporter::Handlers{[&running] { return running.is_failing(); }, on_denied});
+  }
   MetricsPort metrics(process.loop, running);
   if (arguments.has("--metrics-listen")) TRY(metrics.open(process.network, arguments.text("--metrics-listen")));
   const os::Signals signals(process.loop, [&](int /*number*/) {

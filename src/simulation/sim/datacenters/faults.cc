@@ -15,7 +15,7 @@ constexpr int kSupervisorRate = 100;
 // The short limit exceeds the lifetime of an agent's rights and of expiring tokens. The long limit also exceeds the
 // lease of an agent, and the timeout of a proxy's blocking query.
 constexpr int64_t kShortPartitionMs = 7000;
-constexpr int64_t kLongPartitionMs = 20'000;
+constexpr int64_t kLongPartitionMs = Faults::kLongestPartition / milliseconds(1);
 
 }  // namespace
 

@@ -11,6 +11,7 @@ namespace witan::sim::datacenters {
 class Faults {
  public:
   static constexpr Duration kTick = milliseconds(100);
+  static constexpr Duration kLongestPartition = seconds(20);
 
   explicit Faults(Deployment& deployment) : deployment_(deployment), rng_(deployment.rng.next()) {}
 

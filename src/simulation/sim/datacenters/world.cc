@@ -9,6 +9,7 @@
 #include "simulation/sim/datacenters/administrator.h"
 #include "simulation/sim/datacenters/faults.h"
 #include "simulation/sim/datacenters/seeded_openssl.h"
+#include "simulation/sim/datacenters/verdicts.h"
 #include "simulation/verify/datacenters/rights.h"
 
 namespace witan::sim::datacenters {
@@ -73,6 +74,7 @@ class World::Impl {
     settle();
     create_missing();
     settle();
+    examine_members();
     if (deployment_.plan.seed % kWorldsPerOldBackup == 0) take_back_replication_token();
     const model::History& history = deployment_.history;
     deployment_.counts["calls"] = history.reads.size() + history.pings.size();
@@ -152,6 +154,14 @@ class World::Impl {
     faults_.heal();
     for (Caller* const caller : callers_) caller->stop();
     for (const Caller* const caller : callers_) await(*caller);
+  }
+
+  // The replication token may be one that expires, which is a fault that the verdict rightly reports.
+  void examine_members() {
+    run_for(kCalm);
+    deadline_ = now() + kPatience;
+    create_missing();
+    if (!unsettled_) unsettled_ = check_verdicts(deployment_);
   }
 
   void delete_token(size_t number) {

@@ -9,8 +9,8 @@
 namespace witan::sim::lasting {
 namespace {
 
-constexpr std::array kFaultNames = {"silent", "frozen",        "hanging disk", "slow disk",  "stuck apply",
-                                    "cut",    "large packets", "narrow links", "lossy links"};
+constexpr std::array kFaultNames = {"silent",         "frozen", "hanging disk",  "slow disk",    "stuck apply",
+                                    "lost directory", "cut",    "large packets", "narrow links", "lossy links"};
 constexpr std::array kPathNames = {"all", "outgoing", "incoming", "random"};
 
 bool is_of_paths(FaultKind kind) { return kind >= FaultKind::Cut; }
@@ -84,6 +84,7 @@ void inject(const Fault& fault, sim::World& world, MachineId victim, std::span<c
     case FaultKind::SlowDisk:
       return member.pace().set_slowness(milliseconds(rng.between(50, 2000)) / world.plan().machines.disk_time);
     case FaultKind::StuckApply: return member.block_state(span);
+    case FaultKind::LostDirectory: return member.lose_directory(rng.chance(1, 2));
     case FaultKind::Cut:
     case FaultKind::LargePackets:
     case FaultKind::Narrow:

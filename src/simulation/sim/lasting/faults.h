@@ -20,6 +20,7 @@ enum class FaultKind : uint8_t {
   HangingDisk,
   SlowDisk,
   StuckApply,
+  LostDirectory,  // deleted or replaced
   // The others are faults of network paths.
   Cut,
   LargePackets,
@@ -37,6 +38,12 @@ struct Fault {
 
   // True if the member may be unable to tell its clients anything, so that only their own timeouts help them.
   bool hides_member() const { return kind == FaultKind::Silent || kind == FaultKind::Frozen || hits_clients; }
+  // True if `witan status` must report the fault. Large packets flow mainly towards a follower, and random paths may
+  // be none.
+  bool is_severe() const {
+    if (kind == FaultKind::LargePackets) return paths == Paths::All || paths == Paths::Incoming;
+    return !only_delays() && paths != Paths::Random;
+  }
   bool only_delays() const {
     return kind == FaultKind::SlowDisk || kind == FaultKind::Narrow || kind == FaultKind::Lossy;
   }

@@ -13,6 +13,7 @@
 #include "simulation/sim/lasting/faults.h"
 #include "simulation/sim/lasting/probes.h"
 #include "simulation/sim/lasting/promise.h"
+#include "simulation/sim/verdicts/expectation.h"
 #include "simulation/verify/progress.h"
 
 namespace witan::sim::lasting {
@@ -22,6 +23,8 @@ constexpr Duration kWarmUp = seconds(5);  // every probe has found its first mem
 // From the last fault on. It is longer than the sessions of a world with one faulty member, even Consul's doubled ones.
 constexpr Duration kLasting = seconds(55);
 constexpr Duration kLeaderSettles = seconds(30);
+constexpr Duration kVerdictTime = seconds(15);  // from the last fault to the first examination
+constexpr Duration kVerdictInterval = seconds(4);
 constexpr Duration kProbesExpire = seconds(180);  // Consul's sessions last twice their TTL
 constexpr MachineId kFirstProbe = 101;
 
@@ -69,6 +72,7 @@ class World::Impl final : private Observer::RaftListener {
     world_.start();
     const MachineId victim = draw_victim();
     start_clients(victim);
+    check_status();
     suffer_faults(victim);
     for (const verify::Violation& violation : verify::check_progress(progress_))
       verdict_.violations.push_back(violation);
@@ -182,12 +186,20 @@ class World::Impl final : private Observer::RaftListener {
     fail_member(first, faults_.front());
     world_.run_for(apart);
     if (has_second) fail_member(draw_victim(), faults_.back());
+    world_.run_for(kVerdictTime);
+    while (now() + kVerdictInterval < progress_.end) {
+      const Instant next = now() + kVerdictInterval;
+      check_status();
+      world_.run_for(next - now());
+    }
     world_.run_for(progress_.end - now());
   }
 
   void fail_member(MachineId victim, const std::vector<Fault>& faults) {
     victims_.push_back(victim);
     const char* const role = victim == world_.leader() ? "leader" : "follower";
+    expected_.faulty.insert(world_.member(victim).options().name);
+    if (std::ranges::any_of(faults, &Fault::is_severe)) expected_.noticed.insert(world_.member(victim).options().name);
     for (const Fault& fault : faults) {
       injected_.push_back(fmt::format("{}: {} m{}: {}", verify::describe(now()), role, victim, describe(fault)));
       world_.journal().note(injected_.back());
@@ -198,8 +210,21 @@ class World::Impl final : private Observer::RaftListener {
 
   // ---- Results
 
+  // Keeps only the first violation.
+  void check_status() {
+    std::vector<Examinee> examinees;
+    for (const MachineId machine : world_.members()) examinees.push_back(world_.member(machine).examinee());
+    RunFor run_for = [this](Duration span) { world_.run_for(span); };
+    const std::optional<verify::Violation> violation = check_verdict(examine(examinees, run_for), expected_);
+    ++verdict_.counts["verdicts"];
+    if (!violation || !verdict_.violations.empty()) return;
+    verdict_.violations.push_back(*violation);
+    verdict_.violations.back().window.push_back("examined until " + verify::describe(now()));
+  }
+
   void count_progress() {
-    for (verify::Violation& violation : verdict_.violations) violation.window = injected_;
+    for (verify::Violation& violation : verdict_.violations)
+      violation.window.insert(violation.window.begin(), injected_.begin(), injected_.end());
     verdict_.counts["elections"] = progress_.elections.size();
     for (const verify::ClientProgress& client : progress_.clients)
       verdict_.counts["calls"] += client.acknowledged.size();
@@ -207,6 +232,9 @@ class World::Impl final : private Observer::RaftListener {
   }
 
   void check_safety() {
+    for (const MachineId machine : world_.members()) {
+      if (world_.member(machine).damaged()) world_.stop_for_good(machine);
+    }
     world_.heal();
     const auto add = [this](std::vector<verify::Violation> more) {
       std::ranges::move(more, std::back_inserter(verdict_.violations));
@@ -225,6 +253,7 @@ class World::Impl final : private Observer::RaftListener {
   std::vector<std::string> injected_;       // a line for each fault so far
   std::vector<MachineId> clients_;          // the machines of the workloads, the probes and the agents
   verify::ProgressHistory progress_;
+  Expectation expected_;
   raft::Term last_term_;  // of the last election
   std::vector<std::unique_ptr<datacenters::Host>> agents_;
   std::deque<ProbeHost> hosts_;

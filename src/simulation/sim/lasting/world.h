@@ -1,6 +1,7 @@
 // World: three or five voters, of which a majority stays sound, while the others get faults that do not end. Probes of
-// every kind of client must be served while the faults last (core G1, simulation/verify/progress.h). The usual clients
-// of sim::World work meanwhile, and all its checkers run at the end.
+// every kind of client must be served while the faults last (core G1, simulation/verify/progress.h). The verdict must
+// name the faulty members (core G7). The usual clients of sim::World work meanwhile, and all its checkers run at the
+// end.
 #pragma once
 
 #include <cstdint>

@@ -185,6 +185,13 @@ void recover_by_mistake(Site& site) {
   recovered.recover();
   recovered.start();
   site.run_for(seconds(8));
+  // As after a restore at another site, the name may lead only to the new cluster.
+  if (site.rng.chance(1, 2)) site.sole_seed = &recovered;
+  for (Machine& machine : site.machines) machine.set_dns(site.present_addresses());
+  site.expect(recovered, {.conditions = {"two_clusters"}});
+  site.expect(*members.front(), {.faulty = {recovered.name()}, .conditions = {"two_clusters"}});
+  site.sole_seed = nullptr;
+  for (Machine& machine : site.machines) machine.set_dns(site.present_addresses());
   restart_in_turn(site, members, {}, "successor");
   recovered.wipe();
   site.shunned = nullptr;

@@ -48,8 +48,8 @@ struct Machine::Process {
         file_worker(context.scheduler, loop, pause, machine.pace_),
         network(context.network.at(machine.address_), machine.dns_),
         options(node_options(context.plan.settings, machine.address_, {})),
-        environment{machine.disk_,       network,  loop,    loop,    log_worker, file_worker, context.log,
-                    machine.rng_.next(), &machine, nullptr, &network} {
+        environment{machine.disk_,       network,  loop,     loop,    log_worker, file_worker, context.log,
+                    machine.rng_.next(), &machine, &metrics, &network} {
     options.name = machine.name_;
     options.data_dir = "data";
     options.peer_listen = {Network::host_of(machine.address_), Member::kPeerPort};
@@ -65,6 +65,7 @@ struct Machine::Process {
   Worker file_worker;
   NamedNetwork network;
   node::Options options;
+  env::Metrics metrics{nullptr};
   node::Environment environment;
   std::optional<node::founding::Arrival> arrival;
   std::unique_ptr<node::Node> node;
@@ -153,6 +154,10 @@ void Machine::wipe() {
   disk_.wipe();
 }
 
+void Machine::lose_directory() {
+  for (const std::string& name : disk_.list("data/log").value()) disk_.remove("data/log/" + name).value();
+}
+
 void Machine::move_to(MachineId address) {
   lose_power();
   address_ = address;
@@ -185,6 +190,10 @@ void Machine::write(const std::string& key, Function<void(uint64_t)> acknowledge
 }
 
 MemberId Machine::id() const { return runs() && process_->client ? process_->node->member_id() : kNoMember; }
+
+Examinee Machine::examinee() {
+  return id() == kNoMember ? Examinee() : Examinee{&process_->loop, process_->client.get(), &process_->metrics};
+}
 
 bool Machine::has(const std::string& key) const { return store_ != nullptr && store_->get(key); }
 

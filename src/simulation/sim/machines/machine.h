@@ -28,6 +28,8 @@ class Machine final : private node::Observer {
   // Both end the process first.
   void wipe();
   void move_to(MachineId address);
+  // Deletes all files of the log, and lets the process run on.
+  void lose_directory();
   // Gives this machine, which has not run yet, a snapshot of the disk of `original`.
   void copy_disk_of(const Machine& original);
   // All later starts have the setting --restore-from.
@@ -53,6 +55,7 @@ class Machine final : private node::Observer {
   MemberId id() const;
   const raft::Configuration& members() const { return members_; }
   bool has(const std::string& key) const;
+  Examinee examinee();
 
  private:
   struct Process;

@@ -67,6 +67,7 @@ void Site::run_for(Duration span) {
 }
 
 std::vector<std::string> Site::present_addresses() const {
+  if (sole_seed != nullptr) return {Network::host_of(sole_seed->address())};
   std::vector<std::string> hosts;
   for (const Machine& machine : machines) {
     if (machine.runs()) hosts.push_back(Network::host_of(machine.address()));
@@ -165,6 +166,20 @@ void Site::settle() {
   };
   if (!run_until(kRepairTime, [&] { return all_wanted(has_all); }))
     violate("kept", "a member lacks an acknowledged write");
+  expect(machines.front(), {});
+}
+
+void Site::expect(Machine& asked, const Expectation& expected) {
+  // Another cluster is found in a round of each side, and DNS reaches a machine after seconds.
+  constexpr Duration kVerdictPatience = seconds(45);
+  const auto examinees = [&] {
+    std::vector<Examinee> all = {asked.examinee()};
+    for (size_t i = 0; i < wanted; ++i) all.push_back(machines[i].examinee());
+    return all;
+  };
+  ++verdict.counts["verdicts"];
+  const auto violation = await_verdict(examinees, expected, kVerdictPatience, [this](Duration span) { run_for(span); });
+  if (violation && verdict.violations.empty()) verdict.violations.push_back(*violation);
 }
 
 }  // namespace witan::sim::machines

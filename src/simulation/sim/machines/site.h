@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "simulation/sim/machines/machine.h"
+#include "simulation/sim/verdicts/expectation.h"
 #include "simulation/sim/world.h"
 
 namespace witan::sim::machines {
@@ -33,8 +34,10 @@ class Site {
   // Lets time pass. Returns false after `most`, or after a violation.
   bool run_until(Duration most, Function<bool()> is_done);
   void run_for(Duration span);
-  // Heals the network, waits for the repair of the cluster, and checks its writes.
+  // Heals the network, waits for the repair of the cluster, and checks its writes and its verdict.
   void settle();
+  // Waits for the verdict on the cluster of `asked`, as the wanted machines give it.
+  void expect(Machine& asked, const Expectation& expected);
 
   // Faults that lose no disk.
   void move(Machine& machine);
@@ -47,9 +50,10 @@ class Site {
   Network network{scheduler, rng.fork("network"), plan.network};
   Journal journal{scheduler};
   std::deque<Machine> machines;
-  size_t wanted = 0;                 // the first machines are in the list of members
-  size_t supervised = 0;             // the first machines are started whenever they have ended
-  const Machine* shunned = nullptr;  // gets no writes
+  size_t wanted = 0;                   // the first machines are in the list of members
+  size_t supervised = 0;               // the first machines are started whenever they have ended
+  const Machine* shunned = nullptr;    // gets no writes
+  const Machine* sole_seed = nullptr;  // DNS has only this machine
   std::vector<std::string> acknowledged;
   uint64_t cluster = 0;  // that may acknowledge writes; at first, that of the first write
   Verdict verdict;

@@ -46,6 +46,15 @@ void wipe_one(Site& site) {
   site.disturb();
 }
 
+// The operator follows the advice, and the empty server then replaces its member.
+void lose_one_directory(Site& site) {
+  site.note("fault: directory lost");
+  Machine& machine = site.any_wanted();
+  machine.lose_directory();
+  site.expect(machine, {.faulty = {machine.name()}, .conditions = {"directory_lost"}});
+  machine.wipe();
+}
+
 // The list comes first, then the machines. Removed machines return on their old disks.
 void resize(Site& site) {
   site.wanted = site.wanted == Site::kFounders ? Site::kMachines : Site::kFounders;
@@ -93,16 +102,10 @@ World::~World() = default;
 
 Verdict World::run() {
   constexpr int kEpisodes = 6;
-  constexpr std::array kChoices = {move_all,
-                                   wipe_one,
-                                   resize,
-                                   resize,
-                                   start_namesake,
-                                   clone_all,
-                                   clone_in_isolation,
-                                   rehearse_restore,
-                                   return_old_majority,
-                                   recover_by_mistake};
+  constexpr std::array kChoices = {
+      move_all,          wipe_one,  lose_one_directory, resize,           resize,
+      start_namesake,    clone_all, clone_in_isolation, rehearse_restore, return_old_majority,
+      recover_by_mistake};
   Site& site = *site_;
   const Instant begin = site.scheduler.now();
   found(site);

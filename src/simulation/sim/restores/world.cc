@@ -17,6 +17,7 @@
 #include "foundation/base/check.h"
 #include "simulation/sim/datacenters/world.h"
 #include "simulation/sim/restores/clients.h"
+#include "simulation/sim/verdicts/expectation.h"
 
 namespace witan::sim::restores {
 namespace {
@@ -88,6 +89,7 @@ class World::Impl {
     // The followers must also follow the new cluster.
     work();
     await_followers();
+    expect({}, kSettling);
     verdict_.virtual_time = scheduler_.now() - begin;
     verdict_.events = scheduler_.events();
     verdict_.hash = scheduler_.hash();
@@ -208,6 +210,7 @@ class World::Impl {
     value_ = restored_value;
     was_restored_ = true;
     const Instant restored = scheduler_.now();
+    if (way_ == Way::EndSessions && rng_.chance(1, 2)) expect({.conditions = {"writes_held"}}, kSettling);
     // A crash may hit the jump, the hold, or the ends of the leases.
     for (int64_t crashes = rng_.between(0, 2); crashes > 0; --crashes) {
       run_for(milliseconds(rng_.between(0, 4000)));
@@ -221,6 +224,17 @@ class World::Impl {
       violate("settled", fmt::format("no client of {} gets the lock after the restore", group.name()));
     }
     note("holds that ended");
+  }
+
+  void expect(const Expectation& expected, Duration patience) {
+    const auto examinees = [this] {
+      std::vector<Examinee> all;
+      for (Member* const member : running_) all.push_back(member->examinee());
+      return all;
+    };
+    ++verdict_.counts["verdicts"];
+    const auto violation = await_verdict(examinees, expected, patience, [this](Duration span) { run_for(span); });
+    if (violation && verdict_.violations.empty()) verdict_.violations.push_back(*violation);
   }
 
   void await_followers() {

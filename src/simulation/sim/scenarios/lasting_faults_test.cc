@@ -173,22 +173,15 @@ TEST(LastingFaults, CutOffMemberWithAStuckStateStillEndsItsCalls) {
   EXPECT_LT(world.world().scheduler().now() - sent, seconds(7));
 }
 
-void delete_log(Member& member) {
-  const std::string directory = "data/log";
-  for (const std::string& name : member.disk().list(directory).value()) {
-    ASSERT_TRUE(member.disk().remove(directory + "/" + name));
-  }
-}
-
 TEST(LastingFaults, MembersWithoutTheirDirectoriesAcknowledgeNothingAndKeepTheirState) {
   Scenario world;
   const MachineId first = world.leader();
-  delete_log(world.member(first));
+  world.member(first).lose_directory(false);
   world.client(world.follower()).put("a", "1").expect_ok();
   world.run_for(seconds(3));
   ASSERT_NE(world.leader(), first);
   const MachineId second = world.leader();
-  delete_log(world.member(second));
+  world.member(second).lose_directory(false);
   world.client(second).put("b", "1").expect_unknown();
   world.run_for(seconds(20));
   world.client(second).get_locally("a").expect_value("1");

@@ -1,0 +1,46 @@
+#include "program/cli/recovery/archiver_report.h"
+
+#include <filesystem>
+#include <memory>
+#include <string>
+#include <system_error>
+
+#include <fmt/format.h>
+
+#include "client/library/access.h"
+#include "client/library/engine.h"
+#include "foundation/wire/report_keys.h"
+#include "foundation/wire/url.h"
+#include "program/cli/recovery/backup_place.h"
+#include "program/cli/terminal.h"
+
+namespace witan::cli {
+namespace {
+
+// All spellings of one directory must give one folder, or a restart could leave a silent archive behind.
+std::string folder_of_archive(std::string_view place) {
+  std::error_code ignored;
+  std::string name = is_bucket_url(place) ? std::string(place) : std::filesystem::canonical(place, ignored).string();
+  while (name.ends_with('/')) name.pop_back();
+  return fmt::format("{}{}{}", wire::kArchiverFolders, wire::url_encode(name), wire::kFolderEnd);
+}
+
+void explain_missing_reports() {
+  print_error("witan: `witan status` cannot report this archiver: run its `witan grant NAME --backup` again");
+}
+
+}  // namespace
+
+ArchiverReport::ArchiverReport(const Client& client, std::string_view place) : client_(client) {
+  library::Access::engine(client)->post([shared = shared_, folder = folder_of_archive(place)](client::Api& api) {
+    const auto is_failing = [&flag = shared->is_failing] { return flag.load(); };
+    shared->reporter = std::make_unique<client::Reporter>(
+        api, folder, client::Reporter::Handlers{is_failing, [] { explain_missing_reports(); }});
+  });
+}
+
+ArchiverReport::~ArchiverReport() {
+  library::Access::engine(client_)->post([shared = shared_](client::Api& /*api*/) { shared->reporter.reset(); });
+}
+
+}  // namespace witan::cli
