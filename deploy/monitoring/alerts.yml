@@ -103,7 +103,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.job }} has too many queues, placements or configurations to check them all"}
-      # The further rules come from src/services/status/conditions.cc; tests/support/generated_pages.py writes them.
+      # tests/support/generated_pages.py writes the further rules from src/services/status/conditions.cc.
       - alert: WitanMemberDown
         expr: >-
           up{job=~"witan.*"} == 0

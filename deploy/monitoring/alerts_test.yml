@@ -229,8 +229,6 @@ tests:
         values: 1x30
       - series: 'etcd_server_has_leader{job="witan", instance="n1"}'
         values: 1x30
-      - series: 'witan_alarms{job="witan", instance="n1"}'
-        values: 0x30
       - series: 'witan_unplanned_elections_total{job="witan", instance="n1"}'
         values: 1x15 2x15
       - series: 'etcd_server_proposals_failed_total{job="witan", instance="n1"}'
@@ -240,12 +238,6 @@ tests:
       - series: 'witan_request_duration_seconds_bucket{job="witan", instance="n1", api="etcd", operation="Put", le="1.024"}'
         values: 0+100x30
       - series: 'witan_request_duration_seconds_bucket{job="witan", instance="n1", api="etcd", operation="Put", le="+Inf"}'
-        values: 0+100x30
-      - series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="witan", instance="n1", le="0.008"}'
-        values: 0+100x30
-      - series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="witan", instance="n1", le="1.024"}'
-        values: 0+100x30
-      - series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="witan", instance="n1", le="+Inf"}'
         values: 0+100x30
       - series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="witan", instance="n1", le="0.008"}'
         values: 0+100x30
@@ -257,34 +249,12 @@ tests:
         values: 0+1000x30
       - series: 'etcd_server_proposals_committed_total{job="witan", instance="n2"}'
         values: 500+1000x30
-      - series: 'witan_history_bytes{job="witan", instance="n1"}'
-        values: 50x30
-      - series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="witan", instance="n1"}'
-        values: 89x30
-      - series: 'etcd_server_quota_backend_bytes{job="witan", instance="n1"}'
-        values: 100x30
-      - series: 'process_open_fds{job="witan", instance="n1"}'
-        values: 100x30
-      - series: 'process_max_fds{job="witan", instance="n1"}'
-        values: 1000x30
       - series: 'witan_clock_seconds{job="witan", instance="n1"}'
         values: 0+60x30
-      - series: 'witan_certificate_expiry_seconds{job="witan", instance="n1"}'
-        values: 9000000x30
       - series: 'witan_members{job="witan", instance="n1", role="voter"}'
         values: 3x30
-      - series: 'witan_datacenter_reachable{job="witan", instance="n1", datacenter="dc2"}'
-        values: 1x30
-      - series: 'witan_datacenter_replication_age_seconds{job="witan", instance="n1"}'
-        values: 4x30
-      - series: 'witan_mesh_signer_expiry_timestamp_seconds{job="witan", instance="n1"}'
-        values: 9000000x30
-      - series: 'witan_mesh_can_sign{job="witan", instance="n1"}'
-        values: 1x30
       - series: 'witan_mirror_lag_seconds{job="witan", instance="n1"}'
         values: 0x30
-      - series: 'witan_backup_age_seconds{job="witan", instance="n1"}'
-        values: 5x30
       - series: 'witan_services_down{job="witan", instance="n1"}'
         values: 0x30
       - series: 'witan_failing{job="witan", instance="n1", kind="service"}'

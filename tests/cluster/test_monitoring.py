@@ -10,6 +10,7 @@ import yaml
 
 import certificates
 import client
+import conditions
 import consul_server
 import harness
 import library_package
@@ -125,7 +126,7 @@ def test_both_verdicts_warn_of_two_voters(make_cluster):
 
 def test_each_alert_passes_its_test_and_is_explained():
     library_package.run("promtool", "test", "rules", FILES / "alerts_test.yml")
-    names = [rule["alert"] for rule in RULES]
+    names = [rule["alert"] for rule in RULES if rule["alert"] not in conditions.alerts()]
     assert re.findall(r"alertname: (\w+)", (FILES / "alerts_test.yml").read_text()) == names
     assert re.findall(r"^\| `(Witan\w+)`", (harness.REPOSITORY / "docs/operate/monitoring.md").read_text(),
                       re.M) == names
@@ -151,8 +152,6 @@ def test_dashboard_and_alerts_find_their_data_in_prometheus(make_consul, tmp_pat
     # An alert on a metric that no member has would never fire.
     queries |= {name for rule in RULES for name in re.findall(r"\b(?:witan|etcd|process)_\w+", rule["expr"])}
     queries.remove("witan_mirror_lag_seconds")  # of another process; test_mirror.py reads it
-    queries.remove("witan_other_cluster_serves")  # both are absent in a healthy cluster
-    queries.remove("witan_seed_has_other_key")
     port = harness.Port()
     argv = [
         "prometheus",

@@ -32,7 +32,8 @@ def test_operator_is_served_while_an_application_leaks_connections(make_recommen
             leak(2379, b"")
 
         assert [operator.metrics(path=path).status for path in ("/livez", "/readyz", "/metrics")] == [200] * 3
-        assert operator.witan("status").endswith("healthy\n")
+        verdict, warning = operator.witan("status").splitlines()[-2:]
+        assert verdict == "healthy" and "file descriptors" in warning
         if flags:
             login = f"app:{app.field('password')}"
             operator.witan("status", "--endpoints", f"{member.address}:2379", "--user", login)

@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import socket
 
 import pytest
 
@@ -52,3 +53,35 @@ def test_sidecar_of_a_service_without_a_port_passes_its_check(recommended):
     web.witan("consul", "services", "register", "web.hcl")
     web.start("witan proxy -sidecar-for web")
     eventually(lambda: recommended.operator.consul("GET", "/v1/health/service/web-sidecar-proxy?passing").json, 60)
+
+
+def test_data_on_a_disk_that_has_become_read_only_can_be_judged(make_recommended):
+    (member,) = make_recommended(1).members
+    member.stop()
+    read_only = "mount --bind witan-data witan-data && mount -o remount,ro,bind witan-data"
+    assert "revision" in member.run(f"{read_only} && witan recover --data-dir witan-data --dry-run")
+    assert "Read-only file system" in member.run(f"{read_only} && witan serve --cluster cluster.secret", code=1)
+
+
+@pytest.mark.long
+def test_backup_without_a_quorum_says_what_works(make_recommended):
+    cluster = make_recommended(3)
+    for member in cluster.members[1:]:
+        member.kill()
+    assert "--without-quorum" in cluster.operator.witan("backup", "a.db", "--timeout", "2s", code=1)
+
+
+@pytest.mark.long
+def test_restarted_member_does_not_dial_a_removed_one(make_recommended):
+    cluster = make_recommended(3)
+    kept, _, removed = cluster.members
+    removed.kill()
+    cluster.operator.retry("witan member remove n3")
+    cluster.members.remove(removed)
+    cluster.publish()
+    kept.restart()
+    cluster.settles()
+    with removed.inside(), socket.create_server(("", 2380)) as port:
+        port.settimeout(4)  # a member dials at least every two seconds
+        with pytest.raises(TimeoutError):
+            port.accept()

@@ -5,6 +5,7 @@ import contextlib
 import pytest
 
 import client
+import conditions
 import consul_server
 import mixed_load
 import protos
@@ -158,3 +159,22 @@ def test_released_member_refuses_a_memory_limit_and_keeps_the_old_quota(tmp_path
         before = witan("quota", "set", "/a/", "--keys=5", endpoints=old)
         assert "too old for --memory" in witan("quota", "set", "/a/", "--memory=1MiB", endpoints=old, code=1)
         assert witan("quota", "list", endpoints=old) == before
+
+
+@pytest.mark.parametrize("release", [max(releases.LEVELS, key=releases.LEVELS.get)])
+def test_upgrade_raises_no_alert(tmp_path, release):
+    """Each member counts as down for a minute, and as just started for five."""
+    def samples(stopped=None):
+        pages = {member.name: consul_server.call(member.endpoint, "GET", "/metrics") for member in cluster}
+        return {name: None if name == stopped else conditions.samples_of(page.text) for name, page in pages.items()}
+
+    with released_cluster(release, tmp_path) as cluster:
+        witan("backup", tmp_path / "backup.db", endpoints=cluster.endpoints)
+        moments = [(5, samples())]
+        for flags in (["--max-feature-level", releases.LEVELS[release]], []):
+            for member in cluster:
+                moments.append((1, samples(stopped=member.name)))
+                member.run(None, *flags).wait_ready()
+                witan("status", endpoints=cluster.endpoints)
+                moments.append((5, samples()))
+        assert conditions.fired(conditions.rules(), [*moments, (70, samples())]) == set()

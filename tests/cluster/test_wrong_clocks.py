@@ -86,3 +86,24 @@ def test_rotation_of_an_expired_authority_switches_before_the_restart(make_recom
     assert member.process.wait(30) == 1 and "rotate FILE switch" in member.log()
     operator.witan("cluster", "rotate", "cluster.secret", "switch")
     cluster.start()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("ahead_s", [3000, -3000])
+def test_logins_work_at_and_from_a_member_with_a_wrong_clock(make_recommended, clock_ahead, ahead_s):
+    cluster = make_recommended(3)
+    app, (wrong, sound, _) = cluster.grant("app", "--write", "/app/"), cluster.members
+
+    def is_accepted(issuer, judge):
+        login = {"name": app.field("user"), "password": app.field("password")}
+        token = app.https(2379, "POST", "/v3/auth/authenticate", login, member=issuer).json["token"]
+        read = app.https(2379, "POST", "/v3/kv/range", {"key": "L2FwcC9h"}, {"Authorization": token}, judge)
+        return read.status == 200
+
+    for priority in (0, 9):
+        with clock_ahead(wrong, ahead_s):
+            wrong.restart(f"--leader-priority {priority}")
+        eventually(lambda leads=priority > 0: (cluster.leader() is wrong) == leads, 60)
+        eventually(lambda: is_accepted(wrong, sound) and is_accepted(sound, wrong), 10)
+        (problem,) = json.loads(app.witan("status", "--json", code=None))["complaints"]
+        assert problem.startswith("the clock of n1 differs")

@@ -41,7 +41,7 @@ class Bed:
         self.cluster, self.members = cluster, cluster.members
         self.operator = self.asker = cluster.operator
 
-    def start_by_hand(self, flags="", name="hand", wait=True):
+    def start_by_hand(self, flags="", name="hand"):
         """Starts or restarts a sole server without a cluster file, and returns its machine."""
         machine = next((one for one in self.members if one.name == name), None)
         if machine is None:
@@ -49,9 +49,9 @@ class Bed:
             self.members.append(machine)
         else:
             machine.stop()
-        machine.start(f"witan serve --name {name} --etcd-listen {machine.address}:2379 --metrics-listen 0.0.0.0:2381 {flags}")
-        if wait:
-            machine.logs(READY)
+        ports = f"--etcd-listen {machine.address}:2379 --metrics-listen 0.0.0.0:2381"
+        machine.start(f"witan serve --name {name} {ports} {flags}")
+        machine.logs(READY)
         self.asker, self.words = self.network.operator, ["--endpoints", f"{self.members[0].address}:2379"]
         return machine
 
@@ -63,17 +63,14 @@ class Bed:
         """Gives the later programs of the machine the faults of machine_faults.py."""
         machine.variables |= {"LD_PRELOAD": self.faults} | {name: str(value) for name, value in variables.items()}
 
-    def restore_at(self, name, flags=""):
-        """Restores a new backup on a further machine, which DNS does not name. Returns that machine."""
-        self.operator.retry("witan backup backup.db")
-        members = list(self.members)
-        (new,) = self.cluster.add_members(name)
-        shutil.copy(self.operator.folder / "backup.db", new.folder)
-        for member in members:
-            member.kill()
-        self.network.publish([new], self.cluster.seed)
+    def restore_elsewhere(self, flags):
+        """Restores a backup on the further machine n2, and moves the name there. The old member stays as it is."""
+        self.operator.witan("backup", "backup.db")
+        (new,) = self.cluster.add_members("n2")
         self.members = [new]
-        new.serve(f"--restore-from backup.db --restore-founders {name} {flags}")
+        self.network.publish([new], self.cluster.seed)
+        shutil.copy(self.operator.folder / "backup.db", new.folder)
+        new.serve(f"--restore-from backup.db --restore-founders n2 {flags}")
         new.logs(READY)
         return new
 

@@ -77,7 +77,8 @@ def follower_does_not_reach_the_leader(bed):
     bed.start(3)
     leader, follower, _ = followers_of(bed)
     rule = f"ip daddr {leader.address} tcp dport 2380 drop"
-    follower.execute("nft", "--file", "-", stdin=f"table ip cut {{\nchain out {{\ntype filter hook output priority 0\n{rule}\n}}\n}}\n")
+    chain = f"chain out {{\ntype filter hook output priority 0\n{rule}\n}}"
+    follower.execute("nft", "--file", "-", stdin=f"table ip cut {{\n{chain}\n}}\n")
     yield "link_broken"
     follower.run("nft delete table ip cut")
 
@@ -140,7 +141,8 @@ def server_of_another_program_answers_oddly(bed):
     server = grpc.server(concurrent.futures.ThreadPoolExecutor(2))
     for service, (method, handler) in (("Maintenance", answer("Status", status)), ("KV", answer("Range", read)),
                                        ("Cluster", answer("MemberList", members))):
-        server.add_generic_rpc_handlers([grpc.method_handlers_generic_handler(f"etcdserverpb.{service}", {method: handler})])
+        handlers = grpc.method_handlers_generic_handler(f"etcdserverpb.{service}", {method: handler})
+        server.add_generic_rpc_handlers([handlers])
     address = f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}"
     bed.asker, bed.words = hosts.Local(address), ["--endpoints", address]
     server.start()
@@ -219,8 +221,9 @@ def backups_are_missing(bed):
 
 @scenario("writes_held", "may_restore", "may_found")
 def backup_is_restored(bed):
-    bed.start(1)
-    new = bed.restore_at("n2", "--hold-writes 15s")
+    (old,) = bed.start(1)
+    new = bed.restore_elsewhere("--hold-writes 15s")
+    old.kill()
     yield "writes_held", "may_restore", "may_found"
     assert re.search(r"ends in \d+ s", bed.found()["writes_held"]["advice"])
     yield "may_restore", "may_found"
@@ -230,18 +233,9 @@ def backup_is_restored(bed):
 # ---- Other clusters
 
 @scenario("two_clusters")
-def old_site_returns_after_a_restore_at_another_site(bed):
+def old_site_serves_after_a_restore_at_another_site(bed):
     (old,) = bed.start(1)
-    old.restart("--may-found false")
-    bed.operator.witan("backup", "backup.db")
-    (new,) = bed.cluster.add_members("n2")
-    bed.network.cut(old)
-    bed.network.publish([new], bed.cluster.seed)
-    bed.members = [new]
-    shutil.copy(bed.operator.folder / "backup.db", new.folder)
-    new.serve("--restore-from backup.db --restore-founders n2 --hold-writes 1s")
-    new.logs(READY)
-    bed.network.heal(old)
+    bed.restore_elsewhere("--hold-writes 1s")
     yield "two_clusters"
     assert old.address in bed.found()["two_clusters"]["text"]
     old.stop()
@@ -251,13 +245,8 @@ def old_site_returns_after_a_restore_at_another_site(bed):
 def namesake_does_not_know_the_user(bed):
     (member,) = bed.start(1)
     app = bed.cluster.grant("app", "--read", "/a/")
-    (other,) = bed.cluster.add_members("other")
+    other = bed.restore_elsewhere("--hold-writes 1s")
     bed.members = [member]
-    bed.network.publish([other], bed.cluster.seed)
-    bed.operator.witan("backup", "backup.db", *bed.only(member))
-    shutil.copy(bed.operator.folder / "backup.db", other.folder)
-    other.serve("--restore-from backup.db --restore-founders other --hold-writes 1s")
-    other.logs(READY)
     bed.cluster.publish()
     bed.asker = app
     yield "server_refuses"
@@ -458,7 +447,8 @@ def authority_of_the_mesh_has_another_key(bed):
     admin = bed.cluster.grant("admin", "--admin")
     member.run("witan key right.key && witan key wrong.key")
     member.restart("--ca-key-file right.key")
-    for lifetimes in ({"LeafCertTTL": "10s", "IntermediateCertTTL": "30m", "RootCertTTL": "1h", "PrivateKeyBits": 384}, {}):
+    new_root = {"LeafCertTTL": "10s", "IntermediateCertTTL": "30m", "RootCertTTL": "1h", "PrivateKeyBits": 384}
+    for lifetimes in (new_root, {}):
         changed = admin.consul("PUT", "/v1/connect/ca/configuration", {"Provider": "consul", "Config": lifetimes})
         assert changed.status == 200, changed.body
     yield "mesh_signer_expires"
@@ -472,14 +462,15 @@ def authority_of_the_mesh_has_another_key(bed):
 # ---- Datacenters
 
 class Sites:
-    """The primary dc1 and the secondary dc2 with one member each, linked as datacenters.md says. The bed watches dc2."""
+    """The primary dc1 and the secondary dc2, linked as datacenters.md says. The bed watches dc2."""
 
     def __init__(self, bed):
         self.primary, self.secondary = (Recommended(bed.network, name=name) for name in ("dc1", "dc2"))
         self.admin = token_of(self.primary, "replication", "--admin")
         self.dns = token_of(self.primary, "dns", "--dns")
         for own, other in ((self.primary, self.secondary), (self.secondary, self.primary)):
-            (own.members[0].folder / "other.pem").write_text(other.operator.witan("cluster", "trust", "cluster.secret"))
+            trusted = other.operator.witan("cluster", "trust", "cluster.secret")
+            (own.members[0].folder / "other.pem").write_text(trusted)
         self.restart(self.primary)
         self.restart(self.secondary)
         bed.watch(self.secondary)
@@ -535,11 +526,8 @@ def secondary_has_no_access_control(bed):
     flags = "--insecure-peers --primary-datacenter dc1 --replication-token secret"
     secondary = bed.start_by_hand(f"{flags} --consul-datacenter dc2 --federate dc1=10.9.0.2:2379")
     (primary,) = bed.network.add("primary")
-    primary.variables["WITAN_ETCD_LISTEN"] = f"{primary.address}:2379"
-    primary.start("witan consul agent -dev -hcl 'acl { enabled = true, tokens { initial_management = \"secret\" } }'")
-    primary.variables |= {"WITAN_INSECURE_PEERS": "true", "WITAN_FEDERATE": f"dc2={secondary.address}:2379"}
-    primary.logs(READY)
-    primary.stop()
+    primary.variables |= {"WITAN_ETCD_LISTEN": f"{primary.address}:2379", "WITAN_INSECURE_PEERS": "true",
+                          "WITAN_FEDERATE": f"dc2={secondary.address}:2379"}
     primary.start("witan consul agent -dev -hcl 'acl { enabled = true, tokens { initial_management = \"secret\" } }'")
     yield "secondary_is_open"
     for words in ("user add root:secret", "user grant-role root root", "auth enable"):
@@ -575,7 +563,8 @@ def proxy_fails_and_ends(bed):
     bed.start(1)
     web = bed.cluster.grant("web", "--sidecar", "web")
     upstream = 'proxy { upstreams { destination_name = "db", local_bind_port = 9191 } }'
-    (web.folder / "web.hcl").write_text(f'service {{\nname = "web"\nport = 80\nconnect {{ sidecar_service {{ {upstream} }} }}\n}}\n')
+    sidecar = f"connect {{ sidecar_service {{ {upstream} }} }}"
+    (web.folder / "web.hcl").write_text(f'service {{\nname = "web"\nport = 80\n{sidecar}\n}}\n')
     web.witan("consul", "services", "register", "web.hcl")
     yield "proxy_silent"
     web.start("witan proxy -sidecar-for web")
@@ -602,7 +591,7 @@ def archiver_and_mirror_fail_and_end(bed):
     mirror = bed.cluster.grant("mirror", "--write", "/config/", "--write", "/witan/mirrors/")
     del mirror.variables["WITAN_CONTEXT"]
     mirror.start(f"witan mirror /config/ --endpoints {source.address}:2379 --to-context mirror.context")
-    eventually(lambda: bed.operator.witan("get", "--prefix", "/witan/", "--keys").count("/expected") == 2, 60, pause_s=1)
+    eventually(lambda: bed.operator.run("witan get --prefix /witan/ --keys").count("/expected") == 2, 60, pause_s=1)
     yield ()
     fill(disk)
     bed.operator.witan("put", "/a", "1")

@@ -14,7 +14,7 @@ import harness
 from commands import witan
 
 ALERTS_FILE = harness.REPOSITORY / "deploy/monitoring/alerts.yml"
-MARK = "      # The further rules come from src/services/status/conditions.cc; tests/support/generated_pages.py writes them.\n"
+MARK = "      # tests/support/generated_pages.py writes the further rules from src/services/status/conditions.cc.\n"
 
 
 @functools.cache
@@ -50,7 +50,7 @@ def alerts_text():
     text = ALERTS_FILE.read_text().split(MARK)[0] + MARK
     for name, rows in alerts().items():
         alert = rows[0]["alert"]
-        query = textwrap.fill(_query(rows), 120, initial_indent=" " * 10, subsequent_indent=" " * 10, break_long_words=False)
+        query = textwrap.indent(textwrap.fill(_query(rows), 110, break_long_words=False), " " * 10)
         text += f"      - alert: {name}\n        expr: >-\n{query}\n"
         text += f"        for: {alert['wait']}\n" if alert["wait"] else ""
         text += f"        labels: {{severity: {alert['severity']}}}\n"
@@ -112,7 +112,8 @@ def fired(chosen_rules, moments):
         json.dump({"rule_files": [rule_file.name], "evaluation_interval": "1m", "tests": [test]}, test_file)
         rule_file.flush()
         test_file.flush()
-        done = subprocess.run(["promtool", "test", "rules", test_file.name], capture_output=True, text=True, check=False)
+        command = ["promtool", "test", "rules", test_file.name]
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
     names = set(re.findall(r'alertname=\\?"(\w+)', done.stdout + done.stderr))
     assert (done.returncode == 0) == (not names), done.stdout + done.stderr
     return names

@@ -4,6 +4,7 @@ WITAN_YEAR_SEEDS has the seeds. A seed fixes the events, their order and their d
 """
 
 import itertools
+import json
 import os
 import random
 import time
@@ -13,12 +14,13 @@ import pytest
 import year_events
 import year_history
 from year_operator import follow_up_restore
-from year_site import Site, usage
+from year_site import PATIENCE_S, Site, usage
 from year_work import Work, rows
 
 import harness
 import library_package
 import sharded_counters
+from waiting import eventually
 
 SEEDS = os.environ.get("WITAN_YEAR_SEEDS", "1").split(",")
 YEAR_S = 600
@@ -82,7 +84,19 @@ class Year:
             findings += year_history.growth(name, self.first_usage.setdefault(name, now), now, margins)
             findings += year_history.overgrown_pools(name, now)
         assert not findings, "\n".join(findings[:10])
+        self.check_verdicts()
         site.say(f"all work has resumed after {needed_s:.0f} s (slowest: {slowest}); {len(records)} records are right")
+
+    def check_verdicts(self):
+        """The events have ended, and all programs run. Only the flags of a restore may have stayed."""
+        def check(operator):
+            status = json.loads(operator.witan("status", "--json", code=None))
+            found = [one for one in status["conditions"] if one["weight"] != "note" and one["name"] != "may_restore"]
+            assert status["verdict"] == "healthy" and not found, found
+            return True
+
+        for operator in (self.site.operator, self.site.west.operator):
+            eventually(lambda asked=operator: check(asked), PATIENCE_S, "the verdict is wrong", AssertionError, 2)
 
 
 @pytest.mark.accept

@@ -55,12 +55,12 @@ void Reporter::correct(const RangeResponse& stored) {
            }));
 }
 
-// The next interval repeats the request after any other error.
+// The next interval repeats the request. A right may return too, but each denial is a line of the audit log.
 void Reporter::on_error(const Error& error) {
-  if (error_kind(error) != ErrorKind::PermissionDenied || !handlers_.on_denied) return;
-  timer_.cancel();
-  session_.reset();
-  std::exchange(handlers_.on_denied, nullptr)();
+  constexpr Duration kPauseAfterDenial = seconds(60);
+  if (error_kind(error) != ErrorKind::PermissionDenied) return;
+  timer_.start(kPauseAfterDenial, [this] { read(); });
+  if (handlers_.on_denied) std::exchange(handlers_.on_denied, nullptr)();
 }
 
 }  // namespace witan::client

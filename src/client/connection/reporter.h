@@ -21,7 +21,7 @@ class Reporter {
 
   struct Handlers {
     Function<bool()> is_failing;
-    Task on_denied;  // runs once, and the reports end: the client lacks the right to write the folder
+    Task on_denied;  // runs at the first denial: the client lacks the right to write the folder
   };
 
   Reporter(Api& api, std::string folder, Handlers handlers);

@@ -56,7 +56,7 @@ class Logger {
   void count_lasting_warning(std::string_view name, int change) const {
     if (sink_ != nullptr) sink_->count_lasting_warning(name, change);
   }
-  // Those of the whole process, by name.
+  // The raised warnings of the whole process, by name.
   std::set<std::string> lasting_warnings() const {
     return sink_ == nullptr ? std::set<std::string>() : sink_->lasting_warnings();
   }

@@ -1,5 +1,6 @@
 #include "foundation/os/control_groups.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <fstream>
@@ -84,6 +85,16 @@ std::optional<uint64_t> memory_throttle_of_groups(const std::string& root) {
   GroupLimit least;
   for (const std::string& directory : group_directories(root, "memory")) {
     least = lower_limit(least, limit_of_file(directory + "memory.high"));
+  }
+  // With version 1, a container sees its own group at the top, and the groups below it without the container's part of
+  // their path.
+  const std::string mount = root + "/sys/fs/cgroup/memory";
+  const std::vector<std::string> directories = group_directories(root, "memory");
+  const auto own =
+      std::ranges::find_if(directories, [&](const std::string& one) { return one.starts_with(mount + '/'); });
+  if (own == directories.end() || limit_of_file(*own + "memory.limit_in_bytes")) return least;
+  for (size_t at = own->find('/', mount.size()); at != std::string::npos; at = own->find('/', at + 1)) {
+    least = lower_limit(least, limit_of_file(mount + own->substr(at) + "memory.limit_in_bytes"));
   }
   return least;
 }

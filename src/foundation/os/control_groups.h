@@ -12,7 +12,8 @@ namespace witan::os {
 // In bytes.
 std::optional<uint64_t> memory_limit_of_groups(const std::string& root = "");
 
-// In bytes: memory.high, above which the kernel throttles the process instead of ending it.
+// In bytes: memory.high, above which the kernel throttles the process instead of ending it. Also the limit of a
+// nested group of version 1, which memory_limit_of_groups() leaves out, so that no default quota falls.
 std::optional<uint64_t> memory_throttle_of_groups(const std::string& root = "");
 
 // The CPU quota in cores, rounded up so that the threads can use the whole quota. Weights and shares are no limit.

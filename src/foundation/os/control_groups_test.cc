@@ -37,6 +37,13 @@ TEST_F(MemoryTest, AThrottleIsALimitOfTheProcessButLowersNoDefault) {
   EXPECT_EQ(usable_memory(root_), 1'024'000U);
 }
 
+TEST_F(MemoryTest, ANestedGroupOfVersion1InAContainerIsALimitOfTheProcess) {
+  write("/proc/meminfo", "MemTotal: 1000 kB\n");
+  write("/proc/self/cgroup", "4:memory:/docker/id/service\n");
+  write("/sys/fs/cgroup/memory/service/memory.limit_in_bytes", "5000\n");
+  EXPECT_EQ(process_memory_limit(root_).value_or(MemoryLimit()).bytes, 5000U);
+}
+
 TEST_F(MemoryTest, IsTheMachinesMemoryWithoutALimit) {
   EXPECT_EQ(usable_memory(root_), 0u) << "not known";
   write("/proc/meminfo", "MemTotal:       1000 kB\nMemFree: 5 kB\n");

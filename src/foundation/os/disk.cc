@@ -236,7 +236,9 @@ Result<> Disk::sync_directory(const std::string& path) {
 
 Result<std::unique_ptr<env::DirectoryLock>> Disk::lock(const std::string& path) {
   const std::string file = path + "/lock";
-  Descriptor descriptor = open_descriptor(file, O_RDWR | O_CREAT);
+  // A failing disk often becomes read-only, and the commands that only read its data must still work.
+  const bool is_read_only = ::access(file.c_str(), W_OK) != 0 && errno == EROFS;
+  Descriptor descriptor = open_descriptor(file, is_read_only ? O_RDONLY : O_RDWR | O_CREAT);
   if (!descriptor.valid()) return failed("open", file, errno);
   if (uninterrupted([&] { return ::flock(descriptor.get(), LOCK_EX | LOCK_NB); }) != 0) {
     const int error = errno;

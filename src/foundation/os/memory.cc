@@ -36,7 +36,7 @@ std::optional<MemoryLimit> process_memory_limit(const std::string& root) {
   const MemoryLimit limits[] = {
       {soft_limit_of(RLIMIT_AS), "address space (ulimit -v, LimitAS=)"},
       {soft_limit_of(RLIMIT_DATA), "data (ulimit -d, LimitDATA=)"},
-      {memory_throttle_of_groups(root).value_or(kNoLimit), "unthrottled memory (MemoryHigh=)"}};
+      {memory_throttle_of_groups(root).value_or(kNoLimit), "memory in its control group (MemoryHigh=)"}};
   const MemoryLimit least = std::ranges::min(limits, {}, &MemoryLimit::bytes);
   const uint64_t usable = usable_memory(root);
   return least.bytes < (usable == 0 ? kNoLimit : usable) ? std::optional(least) : std::nullopt;

@@ -201,8 +201,14 @@ int main(int argc, char** argv) {
     if (name.starts_with("consul")) words.insert(words.begin(), "consul");
     if (name == "etcd" || name.starts_with("etcd-") || name.starts_with("etcd.")) words.insert(words.begin(), "etcd");
     return witan::server::run(std::move(words));
+  } catch (const std::system_error& error) {
+    // The standard library throws if there is no thread or no memory; this program's code does not throw.
+    const bool lacks_thread = error.code() == std::errc::resource_unavailable_try_again;
+    std::fprintf(
+        stderr, "witan: %s%s\n", error.what(),
+        lacks_thread ? ": cannot start a thread; raise the limit of processes (ulimit -u, TasksMax=, pids.max)" : "");
+    return 1;
   } catch (const std::exception& error) {
-    // The standard library throws if there is no memory or no thread; this program's code does not throw.
     std::fprintf(stderr, "witan: %s\n", error.what());
     return 1;
   }

@@ -42,6 +42,13 @@ TEST(Verdict, WrongClockIsNamedAlsoIfItIsTheLeaders) {
   EXPECT_THAT(problems_of(with_clocks({9000, 9000})), IsEmpty());
 }
 
+TEST(Verdict, BracesInTheTextOfAMemberAreNoPlaceholders) {
+  ClusterStatus cluster = with_clocks({0, 0, 0});
+  cluster.members[1].name = "{reason}";
+  cluster.members[1].error = "{name} {";
+  EXPECT_THAT(problems_of(cluster), ElementsAre("{reason} does not answer: {name} {"));
+}
+
 TEST(Verdict, EvenNumberOfVotersIsAWarning) {
   ClusterStatus cluster = with_clocks({0, 0, 0, 0});
   EXPECT_THAT(warnings_of(cluster), ElementsAre("4 voters survive no more failures than 3: add or remove a voter"));

@@ -27,7 +27,7 @@ std::string_view word_for(Weight weight);
 
 // The facts that a rule needs. A member knows only its own facts, so its metric lacks the conditions of AllMembers.
 enum class Sight : uint8_t {
-  Member,      // those of the affected member; each member gets its own alert
+  Member,      // facts of the affected member; each member gets its own alert
   AnyMember,   // facts about the whole cluster that a member knows; the cluster gets one alert
   AllMembers,  // the rule compares members; an alert needs its own query
 };

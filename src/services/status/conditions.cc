@@ -172,8 +172,9 @@ constexpr Condition kConditions[] = {
      .weight = Outage,
      .sight = AllMembers,
      .rule = rules::last_copy,
-     .sentence = "no quorum stores writes without {names}, and the memory of the members may be the last copy",
-     .advice = "stop no member. Save the state of {newest} with `witan backup FILE --without-quorum --endpoints "
+     .sentence = "no quorum stores writes without {names}",
+     .advice = "stop no member, because their memory may be the last copy. Save that of {newest} with `witan backup "
+               "FILE --without-quorum --endpoints "
                "{address}`, and add --context NAME if you use a context; see "
                "docs/operate/operations.md#lose-a-data-directory"},
     {.name = "writes_stalled",

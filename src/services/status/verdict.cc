@@ -90,12 +90,13 @@ std::vector<std::string> problems_of(const ClusterStatus& cluster) {
 }
 
 std::vector<std::string> advice_for(const ClusterStatus& cluster) {
-  std::vector<Finding> findings = findings_of(cluster);
-  std::ranges::stable_sort(findings, {}, weight_of);
+  const std::vector<Finding> findings = findings_of(cluster);
   std::vector<std::string> steps;
-  for (const Finding& finding : findings) {
-    const bool is_new = !finding.advice.empty() && std::ranges::count(steps, finding.advice) == 0;
-    if (finding.is_problem() && is_new) steps.push_back(finding.advice);
+  for (const Weight weight : {Weight::Outage, Weight::Fault, Weight::BlindSpot}) {
+    for (const Finding& finding : findings) {
+      const bool is_new = !finding.advice.empty() && std::ranges::count(steps, finding.advice) == 0;
+      if (weight_of(finding) == weight && is_new) steps.push_back(finding.advice);
+    }
   }
   return steps;
 }

@@ -44,6 +44,7 @@ struct AgentReport {
   std::string warnings;  // the names of the lasting ones
   bool dns_has_this_token = false;
   Author author;
+  bool keeps_output = false;  // of the stored check, because a quota has refused the new one
 };
 
 Result<AgentReport> parse_report(const Request& request) {
@@ -105,6 +106,12 @@ Result<> check_move(Draft& draft, const AgentReport& report) {
                                          json_string(node->name), json_string(node->address), kAgentTtl / seconds(1)));
 }
 
+std::string output_for(const AgentReport& report) {
+  constexpr std::string_view kAlive = "Agent alive and reachable";
+  if (report.warnings.empty()) return std::string(kAlive);
+  return fmt::format("{}. {}{}", kAlive, wire::kWarningsInOutput, printable(report.warnings));
+}
+
 // A failed node passes again only with the present statuses of its checks.
 Result<> keep_agent_alive(Draft& draft, const AgentReport& report) {
   const auto before = find_check(draft, report.node.name, registry::kMemberCheck);
@@ -113,14 +120,12 @@ Result<> keep_agent_alive(Draft& draft, const AgentReport& report) {
   if (known && node && node->meta == report.node.meta) draft.keep_health();
   TRY(put_node(draft, report.node));
   if (known && before->status == registry::Status::Critical && !report.published) return {};
-  std::string output = "Agent alive and reachable";
-  if (!report.warnings.empty()) output += fmt::format(". {}{}", wire::kWarningsInOutput, printable(report.warnings));
   return put_check(draft, {.node = report.node.name,
                            .id = std::string(registry::kMemberCheck),
                            .node_address = report.node.address,
                            .name = "Serf Health Status",
                            .status = registry::Status::Passing,
-                           .output = std::move(output),
+                           .output = known && report.keeps_output ? before->output : output_for(report),
                            .probe = {.kind = registry::CheckKind::Ttl, .ttl = kAgentTtl},
                            .origin = std::string(kOriginAgent)});
 }
@@ -151,15 +156,21 @@ std::string report_answer(const View& view, const AgentReport& report, Context& 
 void commit_report(Context& context, AgentReport report, Respond respond) {
   const bool stale = report.routine && report.published && context.live.view().ready();
   const auto answer = std::make_shared<std::string>();
-  auto plan = [&context, report = std::move(report), answer](Draft& draft) -> Result<> {
-    draft.author() = report.author;
-    TRY(admit_agent(draft, report));
-    TRY(check_move(draft, report));
-    *answer = report_answer(draft.view(), report, context);
-    return keep_agent_alive(draft, report);
+  const auto shared = std::make_shared<AgentReport>(std::move(report));
+  auto plan = [&context, shared, answer](Draft& draft) -> Result<> {
+    draft.author() = shared->author;
+    TRY(admit_agent(draft, *shared));
+    TRY(check_move(draft, *shared));
+    *answer = report_answer(draft.view(), *shared, context);
+    return keep_agent_alive(draft, *shared);
   };
-  auto done = [answer, respond = std::move(respond)](const Result<>& committed) mutable {
+  auto done = [&context, shared, answer, respond = std::move(respond)](const Result<>& committed) mutable {
     if (committed) return respond(json_reply(std::move(*answer)));
+    // The change of a warning must not cost the node its lease.
+    if (committed.error().code == Code::Refused && !shared->keeps_output) {
+      shared->keeps_output = true;
+      return commit_report(context, *shared, std::move(respond));
+    }
     if (committed.error().code == Code::Exists) return respond(text_reply(kAgentRefused, committed.error().message));
     // An agent takes Unavailable for a member without a leader, and would then forward no reads either.
     const bool is_held = committed.error().message == store::kWritesAreHeld;

@@ -195,7 +195,13 @@ Result<std::string> export_to_zookeeper(const Client& client, const Arguments& a
 
 int run_backup(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const Result<std::string> report = save_backup(client, arguments, command.json);
-  return report ? print_now(*report) : fail_reading(command, "save the backup", report.error());
+  if (report) return print_now(*report);
+  const int exit_code = fail_reading(command, "save the backup", report.error());
+  const bool may_lack_quorum = report.error().code == Code::Unavailable || report.error().code == Code::Timeout;
+  if (may_lack_quorum && !arguments.has("--without-quorum") && !arguments.has("--data-dir"))
+    print_error(
+        "Without a quorum, save one member: a running one with --without-quorum, or its files with --data-dir.");
+  return exit_code;
 }
 
 template <auto kExport>

@@ -32,15 +32,18 @@ void explain_missing_reports() {
 }  // namespace
 
 ArchiverReport::ArchiverReport(const Client& client, std::string_view place) : client_(client) {
-  library::Access::engine(client)->post([shared = shared_, folder = folder_of_archive(place)](client::Api& api) {
-    const auto is_failing = [&flag = shared->is_failing] { return flag.load(); };
-    shared->reporter = std::make_unique<client::Reporter>(
-        api, folder, client::Reporter::Handlers{is_failing, [] { explain_missing_reports(); }});
+  library::Access::engine(client)->post([this, folder = folder_of_archive(place)](client::Api& api) {
+    client::Reporter::Handlers handlers{[this] { return is_failing_.load(); }, [] { explain_missing_reports(); }};
+    reporter_ = std::make_unique<client::Reporter>(api, folder, std::move(handlers));
   });
 }
 
+// Waits for the loop, because the reporter refers to this object.
 ArchiverReport::~ArchiverReport() {
-  library::Access::engine(client_)->post([shared = shared_](client::Api& /*api*/) { shared->reporter.reset(); });
+  (void)library::Access::engine(client_)->wait<bool>([this](client::Api& /*api*/, library::Done<bool> done) {
+    reporter_.reset();
+    done(true);
+  });
 }
 
 }  // namespace witan::cli

@@ -18,16 +18,12 @@ class ArchiverReport {
   ArchiverReport(const ArchiverReport&) = delete;
   ArchiverReport& operator=(const ArchiverReport&) = delete;
 
-  void set_failing(bool is_failing) { shared_->is_failing = is_failing; }
+  void set_failing(bool is_failing) { is_failing_ = is_failing; }
 
  private:
-  struct Shared {
-    std::atomic<bool> is_failing = false;
-    std::unique_ptr<client::Reporter> reporter;  // used on the loop only
-  };
-
   const Client& client_;
-  const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
+  std::atomic<bool> is_failing_ = false;
+  std::unique_ptr<client::Reporter> reporter_;  // used on the loop only
 };
 
 }  // namespace witan::cli
