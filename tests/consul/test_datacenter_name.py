@@ -18,6 +18,10 @@ def test_datacenter_is_renamed_only_by_a_majority(make_recommended):
         member.restart(flags)
         eventually(lambda: serving() == expected, 30, f"{member.name} {flags}")
 
+    forged = cluster.operator.run("witan put /witan/datacenter/any west", code=None)
+    assert "witan: cannot" in forged
+    cluster.operator.witan("del", "--prefix", "/witan/datacenter/")
+    eventually(lambda: cluster.operator.witan("get", "--prefix", "/witan/datacenter/", code=None).count("east") == 3)
     restart(first, "", [second, third])
     restart(second, "", [third])
     cluster.operator.run(f"witan put /etcd served --context {cluster.seed} --endpoints {first.address}:2379")

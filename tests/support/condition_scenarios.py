@@ -517,6 +517,12 @@ def queries_cannot_fail_over(bed):
     for name in ("web.query.consul", "web.service.dc1.consul"):
         assert "SERVFAIL" in app.run(f"dig @127.0.0.1 -p 8600 +tries=1 {name}"), f"a denial is no empty answer: {name}"
         assert "10.0.0.5" in bed.members[0].run(f"dig @127.0.0.1 -p 8600 +tries=1 {name}")
+    sites.consul(sites.primary, "PUT", "/v1/catalog/register", service | {"Service": {"Service": "Billing"}})
+    rules = 'service "Billing" { policy = "read" }\nnode_prefix "" { policy = "read" }'
+    sites.consul(sites.primary, "PUT", "/v1/acl/policy", {"Name": "billing", "Rules": rules})
+    narrow = sites.consul(sites.primary, "PUT", "/v1/acl/token", {"Policies": [{"Name": "billing"}]}).json["SecretID"]
+    sites.consul(sites.secondary, "PUT", "/v1/agent/token/dns", {"Token": narrow})
+    eventually(lambda: "10.0.0.5" in bed.members[0].run("dig @127.0.0.1 -p 8600 +tries=1 billing.service.dc1.consul"))
     sites.consul(sites.secondary, "PUT", path, query | {"Token": sites.dns})
     eventually(lambda: "10.0.0.5" in app.run("dig @127.0.0.1 -p 8600 +tries=1 web.query.consul"))
 
@@ -562,21 +568,16 @@ def agent_fails_and_ends(bed):
 def proxy_fails_and_ends(bed):
     bed.start(1)
     web = bed.cluster.grant("web", "--sidecar", "web")
-    upstream = 'proxy { upstreams { destination_name = "db", local_bind_port = 9191 } }'
+    upstream = 'proxy { upstreams { destination_name = "db", datacenter = "nowhere", local_bind_port = 9191 } }'
     sidecar = f"connect {{ sidecar_service {{ {upstream} }} }}"
     (web.folder / "web.hcl").write_text(f'service {{\nname = "web"\nport = 80\n{sidecar}\n}}\n')
     web.witan("consul", "services", "register", "web.hcl")
     yield "proxy_silent"
     web.start("witan proxy -sidecar-for web")
-    web.logs("offering")
-    yield ()
-    (web.folder / "web.hcl").write_text((web.folder / "web.hcl").read_text().replace("9191", "9192"))
-    with web.inside():
-        holder = socket.create_server(("127.0.0.1", 9192))
-    web.witan("consul", "services", "register", "web.hcl")
     yield "proxy_warns"
-    assert "port_closed" in checks_with_warnings(bed)
-    holder.close()
+    assert "read_fails" in checks_with_warnings(bed)
+    (web.folder / "web.hcl").write_text((web.folder / "web.hcl").read_text().replace("nowhere", "dc1"))
+    web.witan("consul", "services", "register", "web.hcl")
 
 
 @scenario("archiver_warns", "archiver_silent", "mirror_warns", "mirror_silent")
@@ -600,5 +601,6 @@ def archiver_and_mirror_fail_and_end(bed):
     archiver.kill()
     mirror.stop()
     yield "archiver_silent", "mirror_silent"
-    bed.operator.witan("del", "--prefix", "/witan/archivers/")
-    bed.operator.witan("del", "/witan/mirrors/%2fconfig%2f*/expected")
+    assert " archiver" in bed.operator.witan("get", "--prefix", "/witan/archivers/"), "the host is named"
+    for key in re.findall(r".*/expected", bed.operator.witan("get", "--prefix", "/witan/", "--keys")):
+        bed.operator.witan("del", key)

@@ -18,9 +18,9 @@ constexpr Duration kReportTtl = seconds(20);      // outlasts an election and a 
 
 }  // namespace
 
-Reporter::Reporter(Api& api, std::string folder, Handlers handlers)
-    : api_(api), folder_(std::move(folder)), handlers_(std::move(handlers)), trial_end_(api.loop().now() + kTrialRun),
-      timer_(api.loop()) {
+Reporter::Reporter(Api& api, std::string folder, std::string host, Handlers handlers)
+    : api_(api), folder_(std::move(folder)), host_(std::move(host)), handlers_(std::move(handlers)),
+      trial_end_(api.loop().now() + kTrialRun), timer_(api.loop()) {
   timer_.start(kReportInterval, [this] { read(); });
 }
 
@@ -37,9 +37,11 @@ void Reporter::correct(const RangeResponse& stored) {
     return std::ranges::any_of(stored.kvs,
                                [&](const KeyValue& one) { return one.key == wanted.key && one.value == wanted.value; });
   };
-  const PutRequest expected{.key = folder_ + std::string(wire::kExpectedKey),
-                            .value = fmt::format("{:x}", stored.header.cluster_id)};
-  if (!has(expected) && api_.loop().now() < trial_end_) return;
+  const std::string cluster = fmt::format("{:x} ", stored.header.cluster_id);
+  const PutRequest expected{.key = folder_ + std::string(wire::kExpectedKey), .value = cluster + host_};
+  const bool is_expected = std::ranges::any_of(
+      stored.kvs, [&](const KeyValue& one) { return one.key == expected.key && one.value.starts_with(cluster); });
+  if (!is_expected && api_.loop().now() < trial_end_) return;
   if (!session_) {
     session_.emplace(api_, SessionOptions{.ttl = kReportTtl});
     session_->listen({.on_lost = [](LeaseId) {}, .on_granted = [this](LeaseId) { read(); }});
@@ -55,7 +57,7 @@ void Reporter::correct(const RangeResponse& stored) {
            }));
 }
 
-// The next interval repeats the request. A right may return too, but each denial is a line of the audit log.
+// The next interval repeats the request. A denied request is repeated less often, because it fills the audit log.
 void Reporter::on_error(const Error& error) {
   constexpr Duration kPauseAfterDenial = seconds(60);
   if (error_kind(error) != ErrorKind::PermissionDenied) return;

@@ -24,7 +24,8 @@ class Reporter {
     Task on_denied;  // runs at the first denial: the client lacks the right to write the folder
   };
 
-  Reporter(Api& api, std::string folder, Handlers handlers);
+  // `host` tells the operator where the process has run. It must be empty if several processes share the folder.
+  Reporter(Api& api, std::string folder, std::string host, Handlers handlers);
 
  private:
   void read();
@@ -34,6 +35,7 @@ class Reporter {
 
   Api& api_;
   const std::string folder_;
+  const std::string host_;
   Handlers handlers_;
   const Instant trial_end_;
   std::optional<Session> session_;  // from the first report on

@@ -271,6 +271,7 @@ StateMachineOptions Node::Core::state_options() const {
   out.max_feature_level = options.max_feature_level;
   out.slow_request = options.slow_request;
   out.memory = options.client_memory;
+  out.time = options.cluster_time;
   // The backlog shares its values with the history, so it needs memory of its own only after a compaction.
   out.max_backlog_bytes = std::min(out.max_backlog_bytes, options.client_memory.limit());
   out.observer = environment.observer;
@@ -415,6 +416,7 @@ std::unique_ptr<Client> Node::make_client(env::Loop& loop) {
   auto client = std::make_unique<LocalClient>(static_cast<ClientId>(core_->clients.size()), loop,
                                               core_->environment.state_loop, *core_->state, core_->identity.cluster_id,
                                               core_->identity.member, core_->options.max_request_bytes);
+  client->set_time(core_->options.cluster_time);
   core_->clients.push_back(client->address());
   core_->environment.state_loop.post(
       [state = core_->state.get(), address = client->address()]() mutable { state->add_client(std::move(address)); });

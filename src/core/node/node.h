@@ -17,6 +17,7 @@
 #include "foundation/base/rng.h"
 #include "foundation/base/time.h"
 #include "foundation/env/address.h"
+#include "foundation/env/cluster_time.h"
 #include "foundation/env/disk.h"
 #include "foundation/env/loop.h"
 #include "foundation/env/metrics.h"
@@ -69,6 +70,7 @@ struct Options {
   Duration auto_compaction = seconds(3600);
   int64_t history_bytes = int64_t{1} << 30;
   int64_t memory_quota = 0;                         // 0: none
+  env::ClusterTime cluster_time{};                  // shared with the APIs
   env::MemoryBudget client_memory;                  // shared with the APIs
   bool enforce_znode_quotas = false;                // writes above a hard ZooKeeper quota are refused
   Duration session_allowance = milliseconds(1000);  // see StateMachineOptions

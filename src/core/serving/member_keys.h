@@ -14,6 +14,7 @@ inline constexpr std::string_view kHeartbeats = "/witan/heartbeats/";
 inline constexpr std::string_view kCaRoot = "/witan/ca-root";
 inline constexpr std::string_view kMesh = "/witan/mesh/";
 inline constexpr std::string_view kPreparedQueries = "/witan/queries/";
+inline constexpr std::string_view kDatacenterClaims = "/witan/datacenter/";
 
 // False for the state of Consul's locks, for the mesh and for prepared queries. The other keys of members are written
 // again or make a check critical.
@@ -24,7 +25,7 @@ constexpr bool client_may_delete(std::string_view key) {
 
 constexpr bool client_may_write(std::string_view key) {
   return client_may_delete(key) && !key.starts_with(kHeartbeats) && !key.starts_with("/witan/checkers/") &&
-         key != kCaRoot;
+         !key.starts_with(kDatacenterClaims) && key != kCaRoot;
 }
 
 }  // namespace witan::api

@@ -2,7 +2,8 @@ witan_module(
   NAME foundation/env
   SOURCES activity.cc address.cc metrics.cc memory_budget.cc memory_queue.cc memory_turns.cc name_service.cc
           shared_name.cc failed_addresses.cc
-  HEADERS process_metric.h
+  HEADERS cluster_time.h
+          process_metric.h
           activity.h address.h connection_counts.h datagram_socket.h dialer.h disk.h launcher.h loop.h machine.h
           metrics.h
           network.h once_per_turn.h operation.h timer.h tls_rejection.h turns.h replace_file.h memory_budget.h

@@ -1,5 +1,6 @@
 #include "foundation/os/machine.h"
 
+#include <fcntl.h>
 #include <pwd.h>
 #include <sched.h>
 #include <sys/random.h>
@@ -189,6 +190,13 @@ void Machine::measure(env::Loop& home, Function<void(env::MachineStats)> done) {
         home->post([done = std::move(done), stats]() mutable { done(stats); });
       },
       Task());
+}
+
+int64_t creation_time_ns(const std::string& path) {
+  struct statx file = {};
+  const bool is_known =
+      ::statx(AT_FDCWD, path.c_str(), 0, STATX_BTIME, &file) == 0 && (file.stx_mask & STATX_BTIME) != 0;
+  return is_known ? (file.stx_btime.tv_sec * 1'000'000'000) + file.stx_btime.tv_nsec : 0;
 }
 
 uint64_t resident_memory() { return std::max<int64_t>(memory().resident_bytes, 0); }

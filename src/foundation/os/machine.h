@@ -64,4 +64,7 @@ class Machine final : public env::Machine {
 // The bytes of this process that are in memory now; 0 if unknown.
 uint64_t resident_memory();
 
+// Since 1970; 0 if the file system does not know it.
+int64_t creation_time_ns(const std::string& path);
+
 }  // namespace witan::os

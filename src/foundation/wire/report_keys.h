@@ -10,7 +10,8 @@ inline constexpr std::string_view kArchiverFolders = "/witan/archivers/";
 inline constexpr std::string_view kMirrorFolders = "/witan/mirrors/";
 inline constexpr std::string_view kFolderEnd = "*/";
 
-// In a folder: a key without a lease. Its value is the hexadecimal id of the cluster that expects reports.
+// In a folder: a key without a lease. Its value is the hexadecimal id of the cluster that expects reports, a space,
+// and perhaps a host name.
 inline constexpr std::string_view kExpectedKey = "expected";
 // In a folder: the prefix of a key with a lease for each running process. The value is one of the next two.
 inline constexpr std::string_view kReportKeys = "reports/";

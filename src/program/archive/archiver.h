@@ -45,6 +45,8 @@ class Archiver {
   Result<> check_files();
 
   bool wants_full() const;
+  // True from a failed full backup until the next good one, which may be minutes later.
+  bool has_failed_full() const { return full_failures_ > 0; }
   void on_full(const Result<FileName>& full);
 
   // True if the last follow() has copied all entries, even if its note has failed.

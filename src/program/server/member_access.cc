@@ -56,7 +56,6 @@ Result<> MemberAccess::open(const config::Config& config, const Logger& log) {
   for (size_t left = hashing_threads(os::usable_cores()); left > 0; --left) {
     options_.hashing.push_back({&hashing_.emplace_back("passwords").loop(), std::make_shared<api::MatchedPasswords>()});
   }
-  options_.time = std::make_shared<api::ClusterTime>();
   options_.token_uses = std::make_shared<api::TokenUses>(options_.token_ttl);
   options_.copies_global_tokens = config.consul.options.is_secondary();
   if (access.jwt) options_.jwt = TRY(of_flag("--auth-token", read_signer(*access.jwt)));

@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include "api/zookeeper/options.h"
 #include "core/serving/access/options.h"
@@ -21,6 +22,8 @@ namespace witan::server {
 // Must outlive the front ends.
 class MemberAccess {
  public:
+  explicit MemberAccess(env::ClusterTime time = {}) { options_.time = std::move(time); }
+
   // Reads the files that the configuration names. Errors: Io and Invalid, with the flag.
   Result<> open(const config::Config& config, const Logger& log);
   // Must be called before the API loops are destroyed, because the threads post to them.

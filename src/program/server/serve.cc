@@ -185,7 +185,7 @@ class MemberProcess {
   founding::Entrance entrance_{
       config_, {loop_, environment_, internal_port_, networks_.clients(ClientPort::Consul), supervisor_}};
   std::unique_ptr<node::Node> node_;
-  MemberAccess access_;
+  MemberAccess access_{options_.cluster_time};
   agent::SavedTokens tokens_{{loop_, file_worker_, disk_, config_.data_dir}, log_};
   std::optional<TokenExchange> token_exchange_;
   std::optional<MembersFile> members_file_;

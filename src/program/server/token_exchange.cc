@@ -17,7 +17,7 @@ constexpr Duration kExchangeTimeout = seconds(1);
 }  // namespace
 
 TokenExchange::TokenExchange(env::Loop& loop, node::Node& node, const api::AccessOptions& options)
-    : loop_(loop), node_(node), uses_(*options.token_uses), time_(*options.time),
+    : loop_(loop), node_(node), uses_(*options.token_uses), time_(options.time),
       interval_(std::min(options.token_ttl / kExchangesInTtl, kLongestExchangeInterval)), timer_(loop),
       clock_timer_(loop) {
   node.on_token_uses([this](MemberId from, std::string_view bytes) {

@@ -17,14 +17,14 @@ namespace witan::server {
 // Belongs to the loop of consensus.
 class TokenExchange {
  public:
-  // All must outlive this object. Requires AccessOptions::token_uses and AccessOptions::time.
+  // All must outlive this object. Requires AccessOptions::token_uses.
   TokenExchange(env::Loop& loop, node::Node& node, const api::AccessOptions& options);
 
   // `informed` runs when one other member has answered, or all have failed; within this call if there is none.
   void start(Task informed);
 
  private:
-  WallTime now() const { return time_.at(loop_.wall()); }
+  WallTime now() const { return time_.now(loop_); }
   // Keeps the ClusterTime up to date.
   void follow_clock();
   // Sends the uses at each interval, unless there are none.
@@ -35,7 +35,7 @@ class TokenExchange {
   env::Loop& loop_;
   node::Node& node_;
   api::TokenUses& uses_;
-  api::ClusterTime& time_;
+  const env::ClusterTime time_;
   const Duration interval_;
   env::Timer timer_;
   env::Timer clock_timer_;

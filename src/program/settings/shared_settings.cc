@@ -179,7 +179,10 @@ constexpr SharedSetting kSharedSettings[] = {
     {"zookeeper-sasl-super", [](const Config& c) { return with_zookeeper(c, checksum(c.zookeeper.sasl_super)); }},
 
     {"consul-datacenter", [](const Config& c) { return with_registry(c, c.consul.options.datacenter); }},
-    {"primary-datacenter", [](const Config& c) { return with_registry(c, c.consul.options.primary()); }},
+    {"primary-datacenter",
+     [](const Config& c) {
+       return with_registry(c, c.consul.options.is_secondary() ? c.consul.options.primary() : "unset");
+     }},
     {"federate", linked_datacenters},
     {"replication-token",
      [](const Config& c) {

@@ -14,8 +14,10 @@
 namespace witan::proxy {
 namespace {
 
-// Also the timeout of a request. Most warnings of a restart of the agent end within this time.
+// Most warnings of a restart of the agent end within this time.
 constexpr Duration kWarningInterval = seconds(5);
+constexpr Duration kWarningTimeout = seconds(4);  // ends before the next update, which would cancel the request
+// A registration sets no output. This text differs from every wanted one, so that an update follows.
 constexpr const char* kOutputOfNewCheck = "new";
 
 }  // namespace
@@ -31,10 +33,11 @@ void WarningCheck::update() {
   const std::string wanted = names.empty() ? "" : fmt::format("{}{}", wire::kWarningsInOutput, fmt::join(names, ", "));
   if (output_ == wanted) return;
   const std::string id = "warnings:" + instance_;
-  if (wanted.empty()) return put("/v1/agent/check/deregister/" + wire::url_encode(id), "", "");
+  if (wanted.empty()) return put("/v1/agent/check/deregister/" + wire::url_encode(id), /*body=*/"", wanted);
   wire::JsonObject check;
   check.field("Status", "passing");
-  if (!output_.value_or("").empty())
+  const bool check_exists = output_ && !output_->empty();
+  if (check_exists)
     return put("/v1/agent/check/update/" + wire::url_encode(id), check.field("Output", wanted).text(), wanted);
   // Consul's API has no check without a probe or a TTL, and this TTL must not end.
   check.field("ID", id).field("Name", "Proxy Warnings").field("ServiceID", instance_).field("TTL", "8760h");
@@ -57,9 +60,9 @@ void WarningCheck::put(const std::string& target, std::string body, std::string 
     output_.reset();
     server_ = (server_ + 1) % context_.servers.size();
   };
-  exchange_.emplace(context_.loop, http::ExchangeOptions{.request = Blob(*request), .timeout = kWarningInterval},
+  exchange_.emplace(context_.loop, http::ExchangeOptions{.request = Blob(*request), .timeout = kWarningTimeout},
                     std::move(answered));
-  context_.api.connect(context_.loop, server, kWarningInterval, exchange_->send_when_connected());
+  context_.api.connect(context_.loop, server, kWarningTimeout, exchange_->send_when_connected());
 }
 
 }  // namespace witan::proxy

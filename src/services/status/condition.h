@@ -25,7 +25,8 @@ enum class Weight : uint8_t {
 };
 std::string_view word_for(Weight weight);
 
-// The facts that a rule needs. A member knows only its own facts, so its metric lacks the conditions of AllMembers.
+// The facts that a rule needs, which also decide how its alerts are grouped. A member knows only its own facts, so its
+// metric lacks the conditions of AllMembers.
 enum class Sight : uint8_t {
   Member,      // facts of the affected member; each member gets its own alert
   AnyMember,   // facts about the whole cluster that a member knows; the cluster gets one alert

@@ -37,7 +37,8 @@ constexpr Condition kConditions[] = {
      .sight = AllMembers,
      .rule = rules::member_silent,
      .sentence = "{name} does not answer: {reason}",
-     .advice = "check each member that does not answer; a running one may be waiting, and its log and /readyz say why",
+     .advice =
+         "start or reconnect each member that does not answer; one that runs may be waiting, and its log says why",
      .advice_needs_quorum = true,
      .alert = {.name = "WitanMemberDown",
                .severity = "warning",
@@ -190,7 +191,7 @@ constexpr Condition kConditions[] = {
      .sentence = "the voters that answer are no quorum",
      .advice = "start or reconnect {count} of these members: {names}. No data is lost then. Only if they are lost for "
                "good, stop a remaining member and run `witan recover --data-dir DIR --end-sessions` on its data; with "
-               "a cluster file, see --recover"},
+               "a cluster file, see --recover of `witan serve` instead"},
     // The other critical alerts need a member that still reports.
     {.name = "no_endpoint",
      .weight = Outage,
@@ -438,7 +439,7 @@ constexpr Condition kConditions[] = {
      .sight = AnyMember,
      .rule = [](const ClusterStatus& cluster) { return rules::counted(cluster, "archiver silent"); },
      .sentence = "archives whose archiver no longer reports: {count}",
-     .advice = "start it. If you have stopped it for good, run `witan del --prefix /witan/archivers/`",
+     .advice = "start it. If you have stopped it for good, see docs/operate/monitoring.md#other-processes",
      .alert = kProcessFails},
     {.name = "archiver_warns",
      .sight = AnyMember,

@@ -32,6 +32,7 @@ std::string labels_of(const Condition& condition, const Case& one) {
 
 void add_own_conditions(const Logger& log, env::MetricPage& page) {
   for (const std::string& name : log.lasting_warnings()) page.add(kLastingMetric, 1, fmt::format(R"(name="{}")", name));
+  // The rules read the warnings back from the page, as `witan status` does. Any id but 0 says that a member answers.
   const ClusterStatus alone{.id = 1, .members = {own_status(page.text())}};
   for (const Condition& condition : conditions()) {
     if (condition.sight == Sight::AllMembers) continue;

@@ -120,8 +120,9 @@ Cases member_stalled(const ClusterStatus& cluster) {
     const auto* const text = std::ranges::find(node::kStallTexts, reason, &node::StallText::reason);
     const std::string_view cause = text == node::kStallTexts.end() ? "unknown" : text->label;
     const Case one{{name_of(member)}, {{"reason", reason}, {"cause", std::string(cause)}}};
+    const auto waits_for = [text](node::Stall stall) { return text == &node::text_of(stall); };
     const bool waits_for_leader =
-        text == &node::text_of(node::Stall::NoForwarding) || text == &node::text_of(node::Stall::NoEntries);
+        waits_for(node::Stall::NoForwarding) || waits_for(node::Stall::NoEntries) || waits_for(node::Stall::Lagging);
     cases.push_back(waits_for_leader ? with_leader(one, cluster, member) : one);
   }
   return cases;
@@ -142,7 +143,15 @@ Cases follower_stalled(const ClusterStatus& cluster) {
   return cases;
 }
 
-Cases no_leader(const ClusterStatus& cluster) { return members_showing(cluster, Symptom::NoLeader); }
+// If the others have a leader, the fault may be on the side of that leader.
+Cases no_leader(const ClusterStatus& cluster) {
+  const MemberStatus* const leader = cluster.leader();
+  Cases cases = members_showing(cluster, Symptom::NoLeader);
+  for (Case& one : cases) {
+    if (leader != nullptr) one.members.push_back(name_of(*leader));
+  }
+  return cases;
+}
 
 Cases reads_refused(const ClusterStatus& cluster) {
   Cases cases;

@@ -168,7 +168,9 @@ Cases settings_differ(const ClusterStatus& cluster) {
     std::vector<std::string> groups;
     for (const auto& [value, names] : by_value)
       groups.push_back(fmt::format("{} at {}", value, fmt::join(names, ", ")));
-    cases.push_back({{}, {{"setting", setting}, {"values", fmt::format("{}", fmt::join(groups, " and "))}}});
+    std::vector<std::string> all;
+    for (const auto& [value, names] : by_value) all.insert(all.end(), names.begin(), names.end());
+    cases.push_back({all, {{"setting", setting}, {"values", fmt::format("{}", fmt::join(groups, " and "))}}});
   }
   return cases;
 }

@@ -81,7 +81,7 @@ Result<std::optional<WatchUpdate>> WatchQuery::take(const http::ConsulAnswer& an
 }
 
 void follow_watch(const Watch& watch, const http::ConsulClient& client, Function<bool(WatchUpdate)> on_update,
-                  Function<void(const Error&)> on_outage) {
+                  Function<void(const Error&)> on_outage, Task on_answer) {
   WatchQuery query(watch);
   size_t failures = 0;  // in a row
   while (!client.stop.stop_requested()) {
@@ -89,6 +89,7 @@ void follow_watch(const Watch& watch, const http::ConsulClient& client, Function
     if (client.stop.stop_requested()) return;
     failures = update ? 0 : failures + 1;
     if (failures % kFailuresOfReport == kFailuresOfOutage) on_outage(update.error());
+    if (update && on_answer) on_answer();
     if (!update || !update->has_value()) {
       os::pause_for(update ? kPauseWithoutNews : kPauseAfterFailure, client.stop);
     } else if (!on_update(std::move(**update))) {

@@ -36,9 +36,9 @@ class WatchQuery {
 };
 
 // Repeats WatchQuery::next() until `on_update` returns false or http::ConsulClient::stop is requested. `on_outage` gets
-// about one error a minute of each longer series.
+// about one error a minute of each longer series, and `on_answer` runs after each success.
 void follow_watch(const Watch& watch, const http::ConsulClient& client, Function<bool(WatchUpdate)> on_update,
-                  Function<void(const Error&)> on_outage);
+                  Function<void(const Error&)> on_outage, Task on_answer = nullptr);
 
 // Asio throws if the process has no descriptor for a loop, and that must not end a member.
 template <class Work>

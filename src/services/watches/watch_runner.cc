@@ -36,6 +36,7 @@ struct WatchRunner::Running {
     client.tls = runner.tls_;
     client.token = watch.token;
     LastingWarning failure(runner.log_, "watch_fails");
+    LastingWarning outage(runner.log_, "watch_fails");
     const auto on_update = [&, first = true](WatchUpdate update) mutable {
       // The cluster keeps events, and a restart must not repeat their actions.
       if (std::exchange(first, false) && watch.type == "event") update.json = "[]";
@@ -46,10 +47,11 @@ struct WatchRunner::Running {
       }
       return true;
     };
-    follow_watch(watch, client, on_update, [&](const Error& error) {
-      failure.set_raised(true);
+    const auto on_outage = [&](const Error& error) {
+      outage.set_raised(true);
       runner.log_.warn("the watch on {} is repeated until it gets an answer: {}", watch.path, error.message);
-    });
+    };
+    follow_watch(watch, client, on_update, on_outage, [&outage] { outage.end(); });
   }
 
   const Watch watch;

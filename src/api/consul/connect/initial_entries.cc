@@ -46,12 +46,14 @@ void InitialEntries::create_next() {
 
 void InitialEntries::finish(const Result<>& created) {
   // A cluster often has no leader yet when a member starts.
-  if (!created && created.error().code != Code::Unavailable) {
-    failure_.raise("an entry of config_entries.bootstrap was not created: {}", created.error().message);
-  }
-  if (created) failure_.end();
+  const Code code = created ? Code::Unavailable : created.error().code;
   // An entry that cannot be created must not hold up the later entries.
-  const bool is_done = created || created.error().code == Code::Exists || created.error().code == Code::OutOfRange;
+  const bool is_done = created || code == Code::Exists || code == Code::OutOfRange;
+  if (code != Code::Unavailable)
+    failure_.raise("an entry of config_entries.bootstrap was not created: {}", created.error().message);
+  if (is_done) failure_.end();
+  // An existing entry is one that an operator has changed, but one beyond a limit stays missing.
+  if (code == Code::OutOfRange) skipped_.set_raised(true);
   if (is_done) waiting_ = waiting_.subspan(1);
   timer_.start(is_done ? Duration::zero() : kInitialEntryRetry, [this] { create_next(); });
 }

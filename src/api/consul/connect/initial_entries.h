@@ -23,6 +23,7 @@ class InitialEntries {
   Context& context_;
   std::span<const std::string> waiting_;
   LastingWarning failure_{context_.log, "settings_not_stored"};
+  LastingWarning skipped_{context_.log, "settings_not_stored"};
   env::Timer timer_;
   Guard guard_;
 };

@@ -7,33 +7,31 @@
 
 #include <fmt/format.h>
 
+#include "core/serving/member_keys.h"
 #include "foundation/base/planted.h"
 #include "foundation/base/printable.h"
 
 namespace witan::api::consul {
 namespace {
 
-// The id of the member's node follows. That id differs in a restored cluster, which therefore starts without a name.
-constexpr std::string_view kClaims = "/witan/datacenter/";
+// The id of the node differs in a restored cluster, which therefore starts without a name.
+std::string claim_key(std::string_view node_id) { return fmt::format("{}{}", kDatacenterClaims, node_id); }
 
-std::string claim_key(std::string_view node_id) { return fmt::format("{}{}", kClaims, node_id); }
-
-bool has_claims(const View& view) { return view.keys().below(kClaims).size() > 0; }
+bool has_claims(const View& view) { return view.keys().below(kDatacenterClaims).size() > 0; }
 
 // Also deletes the claims of former members. Error: Unavailable, while this member is not listed yet.
 Result<> plan_claim(Draft& draft, const std::string& own_id) {
   const View& view = draft.view();
   const std::string& name = view.options().datacenter;
   const std::vector<registry::Member>& members = view.membership().members;
-  // A new cluster with the default name stays at revision 1, as in etcd.
   if (name == Options().datacenter && !has_claims(view)) return {};
   if (std::ranges::count(members, own_id, &registry::Member::id) == 0)
     return fail(Code::Unavailable, "this member is not listed yet");
   if (draft.get(claim_key(own_id)).value.view() == name) return {};
-  draft.keep_health();
+  draft.keep_health();  // lets the write pass a full quota
   draft.put(claim_key(own_id), name);
-  for (const auto& [key, version] : view.keys_in(prefix_range(kClaims))) {
-    const std::string_view node_id = key.view().substr(kClaims.size());
+  for (const auto& [key, version] : view.keys_in(prefix_range(kDatacenterClaims))) {
+    const std::string_view node_id = key.view().substr(kDatacenterClaims.size());
     if (std::ranges::count(members, node_id, &registry::Member::id) == 0) draft.erase(std::string(key.view()));
   }
   return {};
@@ -67,7 +65,13 @@ Result<> check_datacenter(const View& view) {
 
 DatacenterClaim::DatacenterClaim(Context& context) : context_(context), timer_(context.loop) {
   const Options& options = context.live.view().options();
-  if (options.names_datacenter || options.datacenter != Options().datacenter) store();
+  if (!options.names_datacenter && options.datacenter == Options().datacenter) return;
+  context.live.add(*this);
+  store();
+}
+
+void DatacenterClaim::on_key(std::string_view key) {
+  if (key.starts_with(kDatacenterClaims)) timer_.start({}, [this] { store(); });
 }
 
 void DatacenterClaim::store() {

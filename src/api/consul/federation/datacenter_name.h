@@ -3,10 +3,12 @@
 //
 // Each member that was given a name stores that name as its *claim*. The cluster's name is the claim of a majority of
 // the voters. So one wrong member cannot rename the cluster, a member without the setting changes nothing, and a
-// restart of all members with a new name renames the cluster.
+// restart of all members with a new name renames the cluster. The name dc1 is stored only beside other claims, so that
+// a new cluster stays at revision 1, as in etcd.
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "api/consul/context.h"
 #include "foundation/env/metrics.h"
@@ -19,8 +21,8 @@ std::string contradicted_datacenter(const View& view);
 // Error: Unavailable, with advice, if the name is contradicted. Clients then try another member.
 Result<> check_datacenter(const View& view);
 
-// Stores the claim of this member.
-class DatacenterClaim {
+// Stores the claim of this member, at its start and after each change of the claims.
+class DatacenterClaim final : private ViewObserver {
  public:
   // `context` must have a member, and must outlive this object.
   explicit DatacenterClaim(Context& context);
@@ -28,6 +30,7 @@ class DatacenterClaim {
   void measure(env::MetricPage& page) const;
 
  private:
+  void on_key(std::string_view key) override;
   void store();
 
   Context& context_;

@@ -146,6 +146,7 @@ void Replicator::fetch() {
     // Another leader may change the copy, so this member begins its next leadership with a full fetch.
     current_at_ = context_.loop.now();
     tables_version_ = keys_version_ = "";
+    open_access_.end();
     return timer_.start(milliseconds(100), [this] { fetch(); });
   }
   hash_secrets();

@@ -23,11 +23,6 @@ namespace {
 // A parameter of a lookup of DNS that another datacenter has forwarded.
 constexpr const char* kFromOtherDatacenter = "forwarded";
 
-Result<> check_forwarded_lookup(const Request& request) {
-  if (!request.target.has(kFromOtherDatacenter)) return {};
-  return check_sight(request.clearance, request.target.get("service"));
-}
-
 template <class Record>
 std::string extract_row(const Record& record) {
   return wire::JsonWriter().value(wire::Texts{key_of(record), encode(record)}).take();
@@ -75,6 +70,11 @@ std::string version_suffix(const Request& request, const View& view) {
 
 std::string_view service_of_part(const wire::Target& target) {
   return target.get(target.has("connect") ? "connect" : "service");
+}
+
+Result<> check_forwarded_lookup(const Request& request, const View& view) {
+  if (!request.target.has(kFromOtherDatacenter)) return {};
+  return check_sight(request.clearance, view, service_of_part(request.target));
 }
 
 Scope scope_of_part(const Request& request, const View& /*view*/) {
@@ -128,7 +128,7 @@ constexpr Route kSharedFetch = {.method = "GET", .path = kExtractPath, .read = e
 }  // namespace
 
 const Route* convert_to_shared_fetch(Request& request, const View& view) {
-  if (!check_forwarded_lookup(request)) return nullptr;
+  if (!check_forwarded_lookup(request, view)) return nullptr;
   wire::Target& target = request.target;
   const bool is_local = target.get("in").empty() || target.get("in") == view.options().datacenter;
   const std::string service(service_of_part(target));
@@ -165,12 +165,16 @@ Reply records_reply(std::vector<registry::Instance> instances, RecordIds ids) {
   return reply;
 }
 
-Result<> check_sight(const Clearance& clearance, std::string_view service) {
+// Rules tell capital letters apart, and proxies have names of their own. So the rights can show instances although they
+// do not cover the name that was asked for.
+Result<> check_sight(const Clearance& clearance, const View& view, std::string_view service) {
   if (!clearance.limited()) return {};
-  const auto reads_some = [&](auth::Resource resource) {
-    return clearance.rights->allows_some(resource, auth::Verb::Read, {});
-  };
-  if (reads_some(auth::Resource::Node) && (service.empty() || clearance.may_read(auth::Resource::Service, service)))
+  const bool reads_nodes = clearance.rights->allows_some(auth::Resource::Node, auth::Verb::Read, {});
+  if (reads_nodes && (service.empty() || clearance.may_read(auth::Resource::Service, service))) return {};
+  const auto is_seen = [&](const registry::Instance& one) { return clearance.sees(*one.service); };
+  const registry::Catalog& catalog = view.catalog();
+  if (std::ranges::any_of(catalog.instances(service), is_seen) ||
+      std::ranges::any_of(catalog.mesh_instances(service), is_seen))
     return {};
   return fail(Code::Refused,
               fmt::format("{}: the caller lacks node:read or service:read in this datacenter", discovery::kDenied));
@@ -183,7 +187,7 @@ WaitPtr fetch_part(const Request& request, Context& context, Respond respond) {
     respond(fail(Code::Unavailable, "No cluster leader"));
   } else if (datacenter.empty() || datacenter == view.options().datacenter) {
     if (request.target.has("query")) return execute_for_dns(request, context, std::move(respond));
-    const Result<> sighted = check_forwarded_lookup(request);
+    const Result<> sighted = check_forwarded_lookup(request, view);
     respond(sighted ? extract(request, view) : sighted.error());
   } else if (const bool known = context.federation->knows(datacenter); !known || request.target.has("exists")) {
     respond(json_reply(dns::part_head(known ? datacenter : "") + "[]}"));

@@ -28,6 +28,6 @@ bool changed_since(const View& view, const store::KeyRange& topics, std::string_
 
 // For the lookups of another datacenter, where a denial must not look like a service without instances. `service` may
 // be empty. Error: Refused, if the rights would hide every instance.
-Result<> check_sight(const Clearance& clearance, std::string_view service);
+Result<> check_sight(const Clearance& clearance, const View& view, std::string_view service);
 
 }  // namespace witan::api::consul

@@ -207,7 +207,7 @@ Result<Reply> select_for_datacenter(const Request& request, const View& view) {
   const SelectOrder order{read_selection(in), in["ForDNS"].flag(), in["Limit"].number<uint64_t>(), "",
                           in["Seed"].number<uint64_t>()};
   TRY(body.check());
-  TRY(check_sight(request.clearance, order.selection.service));
+  TRY(check_sight(request.clearance, view, order.selection.service));
   return select_instances(view, request.clearance, order);
 }
 

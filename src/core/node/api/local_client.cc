@@ -119,7 +119,8 @@ void LocalClient::set_access(auth::TablesPtr tables) {
 }
 
 bool LocalClient::may_write(const Caller& caller, auth::Resource resource) const {
-  return judge_.standing(auth::subject_of(caller.principals), loop_.wall()).rights->allows(resource, auth::Verb::Write);
+  return judge_.standing(auth::subject_of(caller.principals), time_.now(loop_))
+      .rights->allows(resource, auth::Verb::Write);
 }
 
 Blob LocalClient::encode(const Caller& caller, const store::Body& body) {
@@ -224,7 +225,7 @@ void LocalClient::read_as(const Caller& caller, const store::Body& body, Proposa
 // ---- Queries ------------------------------------------------------------------------------------
 
 void LocalClient::history(const Caller& caller, HistoryRequest request, Function<void(Answer<History>)> done) {
-  ask(&QueryPort::history, Asker(caller, loop_.wall()), std::move(request), std::move(done));
+  ask(&QueryPort::history, Asker(caller, time_.now(loop_)), std::move(request), std::move(done));
 }
 
 void LocalClient::read_past(const Caller& caller, PastReader reader, Function<void(Answer<store::Revision>)> done) {
@@ -232,11 +233,11 @@ void LocalClient::read_past(const Caller& caller, PastReader reader, Function<vo
     past.set_command_limit(limit);
     reader(past);
   };
-  ask(&QueryPort::read_past, Asker(caller, loop_.wall()), std::move(with_limit), std::move(done));
+  ask(&QueryPort::read_past, Asker(caller, time_.now(loop_)), std::move(with_limit), std::move(done));
 }
 
 void LocalClient::read_log(const Caller& caller, LogRange range, Function<void(Answer<LogPage>)> done) {
-  ask(&QueryPort::read_log, Asker(caller, loop_.wall()), range, std::move(done));
+  ask(&QueryPort::read_log, Asker(caller, time_.now(loop_)), range, std::move(done));
 }
 
 void LocalClient::sync(Function<void(Answer<store::Revision>)> done) { ask(&QueryPort::sync, std::move(done)); }
@@ -248,12 +249,12 @@ void LocalClient::renew_sessions(std::vector<store::LeaseId> ids,
 
 void LocalClient::renew_lease(const Caller& caller, store::LeaseId lease, store::LeaseKind kind,
                               Function<void(Answer<LeaseRenewal>)> done) {
-  ask(&QueryPort::renew_lease, Asker(caller, loop_.wall()), lease, kind, std::move(done));
+  ask(&QueryPort::renew_lease, Asker(caller, time_.now(loop_)), lease, kind, std::move(done));
 }
 
 void LocalClient::renew_leases(const Caller& caller, std::vector<store::LeaseId> ids,
                                Function<void(Answer<std::vector<int64_t>>)> done) {
-  ask(&QueryPort::renew_leases, Asker(caller, loop_.wall()), std::move(ids), std::move(done));
+  ask(&QueryPort::renew_leases, Asker(caller, time_.now(loop_)), std::move(ids), std::move(done));
 }
 
 void LocalClient::lease_holders(std::vector<store::LeaseId> ids, Function<void(std::vector<HeldLease>)> done) {
@@ -262,12 +263,12 @@ void LocalClient::lease_holders(std::vector<store::LeaseId> ids, Function<void(s
 
 void LocalClient::lease_time(const Caller& caller, store::LeaseId lease, bool with_keys,
                              Function<void(Answer<LeaseTime>)> done) {
-  ask(&QueryPort::lease_time, Asker(caller, loop_.wall()), lease, with_keys, std::move(done));
+  ask(&QueryPort::lease_time, Asker(caller, time_.now(loop_)), lease, with_keys, std::move(done));
 }
 
 void LocalClient::leases(const Caller& caller, store::LeaseKind kind,
                          Function<void(Answer<std::vector<store::LeaseId>>)> done) {
-  ask(&QueryPort::leases, Asker(caller, loop_.wall()), kind, std::move(done));
+  ask(&QueryPort::leases, Asker(caller, time_.now(loop_)), kind, std::move(done));
 }
 
 void LocalClient::members(Consistency consistency, Function<void(Answer<std::vector<MemberInfo>>)> done) {
@@ -353,7 +354,7 @@ void LocalClient::snapshot(const Caller& caller, Function<void(Answer<std::uniqu
     if (!snapshot) return done(std::unexpected(std::move(snapshot.error())));
     done(std::make_unique<Stream>(*this, *snapshot));
   };
-  ask(&QueryPort::open_snapshot, Asker(caller, loop_.wall()), std::move(opened));
+  ask(&QueryPort::open_snapshot, Asker(caller, time_.now(loop_)), std::move(opened));
 }
 
 }  // namespace witan::node

@@ -8,6 +8,7 @@
 
 #include "core/node/client.h"
 #include "core/node/ports/query_port.h"
+#include "foundation/env/cluster_time.h"
 #include "foundation/env/loop.h"
 #include "foundation/env/once_per_turn.h"
 
@@ -22,6 +23,7 @@ class LocalClient final : public Client, public DeliveryPort {
   ~LocalClient() override;
 
   ClientAddress address();
+  void set_time(env::ClusterTime time) { time_ = std::move(time); }
   void receive(std::vector<Delivery> deliveries) override;
   void receive_changes(const PageSpan& span) override;
 
@@ -99,6 +101,7 @@ class LocalClient final : public Client, public DeliveryPort {
   const uint64_t cluster_id_;
   const MemberId member_id_;
   const size_t max_request_bytes_;
+  env::ClusterTime time_;  // for the expiry of tokens
   std::shared_ptr<Backlog> backlog_ = std::make_shared<Backlog>();
   // Posted tasks may outlive the client. They then find nullptr here.
   std::shared_ptr<DeliveryPort*> self_ = std::make_shared<DeliveryPort*>(this);

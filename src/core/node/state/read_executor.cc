@@ -39,7 +39,7 @@ void ReadExecutor::execute(const store::Store& store, ClientId client, ReadReque
   request.begun = loop_.now();
   prefixes_.add(request.begun, env::prefix_of(first_key_of(command->body)), 0);
   if (store.access()->settings.enabled &&
-      !store.permit(command->header.principals, loop_.wall()).allows(command->header, command->body)) {
+      !store.permit(command->header.principals, time_.now(loop_)).allows(command->header, command->body)) {
     return answer(client, std::move(request),
                   {.revision = store.revision(), .failure = {.reason = store::Reason::PermissionDenied}});
   }

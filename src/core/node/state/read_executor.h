@@ -12,6 +12,7 @@
 #include "core/node/state/subscribers.h"
 #include "core/raft/raft.h"
 #include "core/store/store.h"
+#include "foundation/env/cluster_time.h"
 #include "foundation/env/loop.h"
 
 namespace witan::node {
@@ -24,11 +25,12 @@ class ReadExecutor {
     const raft::Status& raft_status;  // has the term for the replies
     RequestTimes& times;
     const env::MemoryBudget& memory;
+    const env::ClusterTime& time;
   };
 
   // `slice` is the number of keys that a read examines in one slice.
   ReadExecutor(env::Loop& loop, size_t slice, const Parts& parts)
-      : loop_(loop), slice_(slice), subscribers_(parts.subscribers), long_work_(parts.long_work),
+      : loop_(loop), time_(parts.time), slice_(slice), subscribers_(parts.subscribers), long_work_(parts.long_work),
         raft_status_(parts.raft_status), times_(parts.times), memory_(parts.memory) {}
 
   // Reads the late ranges of a transaction into `done`. The outcome is Unknown if the store is replaced first.
@@ -56,6 +58,7 @@ class ReadExecutor {
   void answer(ClientId client, ReadRequest request, store::Reply reply, env::Reservation memory = {});
 
   env::Loop& loop_;
+  const env::ClusterTime& time_;
   const size_t slice_;
   // A write visits this loop several times, and waits for a slice each time. So the slices after the first are short.
   const size_t later_slice_ = (slice_ + 7) / 8;

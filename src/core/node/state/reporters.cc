@@ -36,7 +36,7 @@ env::TroubledProcesses count_in(const store::Store& store, std::string_view pref
     ReportFolder& folder = folders[key.substr(0, mark)];
     const std::string_view name = key.substr(mark + wire::kFolderEnd.size());
     const std::string_view value = item.version->value.view();
-    if (name == wire::kExpectedKey) folder.is_expected = value == cluster;
+    if (name == wire::kExpectedKey) folder.is_expected = value.starts_with(cluster);
     if (name == wire::kPromotedKey) folder.is_promoted = true;
     if (!name.starts_with(wire::kReportKeys)) continue;
     folder.has_report = true;
@@ -54,7 +54,7 @@ env::TroubledProcesses count_in(const store::Store& store, std::string_view pref
 }  // namespace
 
 void measure_reporters(env::MetricPage& page, const store::Store& store, uint64_t cluster_id) {
-  const std::string cluster = fmt::format("{:x}", cluster_id);
+  const std::string cluster = fmt::format("{:x} ", cluster_id);
   env::add_processes(page, "archiver", count_in(store, wire::kArchiverFolders, cluster));
   env::add_processes(page, "mirror", count_in(store, wire::kMirrorFolders, cluster));
 }

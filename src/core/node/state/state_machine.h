@@ -52,6 +52,7 @@
 #include "core/store/stamp_lead.h"
 #include "core/store/store.h"
 #include "foundation/base/log.h"
+#include "foundation/env/cluster_time.h"
 #include "foundation/env/loop.h"
 #include "foundation/env/metrics.h"
 #include "foundation/env/once_per_turn.h"
@@ -80,6 +81,7 @@ struct StateMachineOptions {
   Duration slow_request{};              // see RequestTimes
   Observer* observer = nullptr;
   env::MemoryBudget memory;
+  env::ClusterTime time{};
 };
 
 class StateMachine final : public StatePort, public RequestPort {
@@ -220,11 +222,11 @@ class StateMachine final : public StatePort, public RequestPort {
   LogReader log_reader_{loop_};
   ReadQueue reads_;
   ReadExecutor read_executor_{
-      loop_, options_.read_slice, {subscribers_, long_work_, raft_status_, times_, options_.memory}};
+      loop_, options_.read_slice, {subscribers_, long_work_, raft_status_, times_, options_.memory, options_.time}};
   Lessor leases_;
   LeaseEnds lease_ends_;
   Proposer proposer_;
-  WriteAdmission admission_{{loop_, store_, raft_status_, subscribers_, reads_, long_work_, proposer_}};
+  WriteAdmission admission_{{loop_, store_, raft_status_, subscribers_, reads_, long_work_, proposer_, options_.time}};
   env::HotList users_;
   AccessTrial trial_{loop_, store_, logger_};
   ClientQueries queries_{*this};

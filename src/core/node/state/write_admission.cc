@@ -67,7 +67,7 @@ store::Failure WriteAdmission::denial_of(const ProposalRequest& request) const {
   const bool may_wait = request.session == store::LeaseId(0) || request.shape.expects_denial;
   if (!parts_.store->access()->settings.enabled || !may_wait || request.sender.is_member()) return {};
   const Result<store::Command> command = store::decode(request.command.view());
-  return command ? parts_.store->foresee_denial(*command, parts_.loop.wall()) : store::Failure();
+  return command ? parts_.store->foresee_denial(*command, parts_.time.now(parts_.loop)) : store::Failure();
 }
 
 void WriteAdmission::confirm_denial(ClientId client, const Arrival& arrival, ProposalRequest request) {

@@ -9,6 +9,7 @@
 #include "core/node/state/read_queue.h"
 #include "core/node/state/subscribers.h"
 #include "core/store/store.h"
+#include "foundation/env/cluster_time.h"
 
 namespace witan::node {
 
@@ -23,6 +24,7 @@ class WriteAdmission {
     ReadQueue& reads;
     LongWork& long_work;
     Proposer& proposer;
+    const env::ClusterTime& time;
   };
   explicit WriteAdmission(const Parts& parts) : parts_(parts) {}
 

@@ -50,7 +50,7 @@ class AccessControl {
   const AccessOptions& options() const { return options_; }
   env::Loop& loop() const { return loop_; }
   // The time for the expiry of tokens.
-  WallTime now() const { return options_.time == nullptr ? loop_.wall() : options_.time->at(loop_.wall()); }
+  WallTime now() const { return options_.time.now(loop_); }
   const auth::Judge& judge() const { return client_.judge(); }
   bool enabled() const { return judge().enabled(); }
   auth::Standing standing(std::string_view subject) const { return judge().standing(subject, now()); }

@@ -10,9 +10,9 @@
 
 #include "core/auth/password.h"
 #include "core/auth/signing.h"
-#include "core/serving/access/cluster_time.h"
 #include "core/serving/access/user_limits.h"
 #include "foundation/base/time.h"
+#include "foundation/env/cluster_time.h"
 #include "foundation/env/loop.h"
 
 namespace witan::api {
@@ -37,7 +37,7 @@ struct AccessOptions {
   Duration token_ttl = seconds(300);
   std::shared_ptr<const auth::Signer> jwt;  // null: logins get simple tokens
   std::shared_ptr<TokenUses> token_uses;    // null: a use extends a token only for its own front end
-  std::shared_ptr<ClusterTime> time;        // null: the member's own clock counts
+  env::ClusterTime time{};                  // shared with the node
   std::shared_ptr<UserLimits> limits;       // null: none
   // Takes one line of the audit log, without its end. Must not block. Null: there is no such log.
   std::function<void(std::string line)> audit;

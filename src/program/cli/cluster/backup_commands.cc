@@ -197,7 +197,8 @@ int run_backup(const Client& client, const ClientCommand& command, const Argumen
   const Result<std::string> report = save_backup(client, arguments, command.json);
   if (report) return print_now(*report);
   const int exit_code = fail_reading(command, "save the backup", report.error());
-  const bool may_lack_quorum = report.error().code == Code::Unavailable || report.error().code == Code::Timeout;
+  const Code code = report.error().code;
+  const bool may_lack_quorum = code == Code::Unavailable || code == Code::Timeout || code == Code::Unknown;
   if (may_lack_quorum && !arguments.has("--without-quorum") && !arguments.has("--data-dir"))
     print_error(
         "Without a quorum, save one member: a running one with --without-quorum, or its files with --data-dir.");

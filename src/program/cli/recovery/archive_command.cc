@@ -122,6 +122,7 @@ class ArchiveRun {
       if (is_last && !followed && !archiver_.is_current())
         return fail(followed.error().code, "the archive may lack the last changes: " + followed.error().message);
       show_trouble(result);
+      if (status_report_) status_report_->set_failing(!result || archiver_.has_failed_full());
       if (is_last || (is_once && !full_.valid() && !archiver_.wants_full())) return {};
       if (followed && !is_busy() && archiver_.wants_full()) start_full();
       const Duration pause = (archiver_.is_complete() && !is_once) || !followed
@@ -189,7 +190,6 @@ class ArchiveRun {
     const std::string trouble = result ? "" : result.error().message;
     if (trouble == trouble_) return;
     trouble_ = trouble;
-    if (status_report_) status_report_->set_failing(!result);
     if (!result) return print_error(fmt::format("witan: the archive falls behind: {}; trying again", trouble));
     if (archiver_.is_complete()) report("current", "the archive has caught up at " + text_of(archiver_.end()));
   }

@@ -9,6 +9,7 @@
 
 #include "client/library/access.h"
 #include "client/library/engine.h"
+#include "foundation/os/machine.h"
 #include "foundation/wire/report_keys.h"
 #include "foundation/wire/url.h"
 #include "program/cli/recovery/backup_place.h"
@@ -17,11 +18,15 @@
 namespace witan::cli {
 namespace {
 
-// All spellings of one directory must give one folder, or a restart could leave a silent archive behind.
+// All spellings of one directory must give one folder, or a restart could leave a silent archive behind. Two machines
+// may use the same path, so the time of the directory's creation follows. A host name would change with each container.
 std::string folder_of_archive(std::string_view place) {
   std::error_code ignored;
-  std::string name = is_bucket_url(place) ? std::string(place) : std::filesystem::canonical(place, ignored).string();
-  while (name.ends_with('/')) name.pop_back();
+  std::string name(place.substr(0, place.find_last_not_of('/') + 1));
+  if (!is_bucket_url(place)) {
+    name = fmt::format("{} {:x}", std::filesystem::canonical(place, ignored).string(),
+                       os::creation_time_ns(std::string(place)));
+  }
   return fmt::format("{}{}{}", wire::kArchiverFolders, wire::url_encode(name), wire::kFolderEnd);
 }
 
@@ -34,7 +39,7 @@ void explain_missing_reports() {
 ArchiverReport::ArchiverReport(const Client& client, std::string_view place) : client_(client) {
   library::Access::engine(client)->post([this, folder = folder_of_archive(place)](client::Api& api) {
     client::Reporter::Handlers handlers{[this] { return is_failing_.load(); }, [] { explain_missing_reports(); }};
-    reporter_ = std::make_unique<client::Reporter>(api, folder, std::move(handlers));
+    reporter_ = std::make_unique<client::Reporter>(api, folder, os::describe_host().name, std::move(handlers));
   });
 }
 

@@ -160,7 +160,7 @@ Result<mirror::Progress> mirror_until_end(const ClientCommand& command, const Ar
     const auto on_denied = [log = process.log()] {
       log.warn("`witan status` cannot report this mirror; let it write {} in the destination", mirror::kMirrorRecords);
     };
-    reporter.emplace(destination, mirror::folder_of_copy(process.prefixes.destination),
+    reporter.emplace(destination, mirror::folder_of_copy(process.prefixes.destination), /*host=*/"",
                      client::Reporter::Handlers{[&running] { return running.is_failing(); }, on_denied});
   }
   MetricsPort metrics(process.loop, running);

@@ -38,10 +38,10 @@ struct Fault {
 
   // True if the member may be unable to tell its clients anything, so that only their own timeouts help them.
   bool hides_member() const { return kind == FaultKind::Silent || kind == FaultKind::Frozen || hits_clients; }
-  // True if `witan status` must report the fault. Large packets flow mainly towards a follower, and random paths may
-  // be none.
+  // True if `witan status` must report the fault. One direction may carry no large packet, and random paths may be
+  // none.
   bool is_severe() const {
-    if (kind == FaultKind::LargePackets) return paths == Paths::All || paths == Paths::Incoming;
+    if (kind == FaultKind::LargePackets) return paths == Paths::All;
     return !only_delays() && paths != Paths::Random;
   }
   bool only_delays() const {

@@ -210,14 +210,18 @@ class World::Impl final : private Observer::RaftListener {
 
   // ---- Results
 
-  // Keeps only the first violation.
+  // Keeps only the first violation. A slow leader may give way at any time, and all members lack a leader for a moment
+  // then. So a false blame counts only if it lasts until the next examination.
   void check_status() {
     std::vector<Examinee> examinees;
     for (const MachineId machine : world_.members()) examinees.push_back(world_.member(machine).examinee());
     RunFor run_for = [this](Duration span) { world_.run_for(span); };
     const std::optional<verify::Violation> violation = check_verdict(examine(examinees, run_for), expected_);
     ++verdict_.counts["verdicts"];
-    if (!violation || !verdict_.violations.empty()) return;
+    const bool is_excused =
+        progress_.late_elections > 0 && violation && violation->rule == std::string_view("verdict-cause");
+    const bool was_excused = std::exchange(was_excused_, is_excused);
+    if (!violation || (is_excused && !was_excused) || !verdict_.violations.empty()) return;
     verdict_.violations.push_back(*violation);
     verdict_.violations.back().window.push_back("examined until " + verify::describe(now()));
   }
@@ -254,7 +258,8 @@ class World::Impl final : private Observer::RaftListener {
   std::vector<MachineId> clients_;          // the machines of the workloads, the probes and the agents
   verify::ProgressHistory progress_;
   Expectation expected_;
-  raft::Term last_term_;  // of the last election
+  bool was_excused_ = false;  // the last examination has blamed a sound member
+  raft::Term last_term_;      // of the last election
   std::vector<std::unique_ptr<datacenters::Host>> agents_;
   std::deque<ProbeHost> hosts_;
   std::vector<std::unique_ptr<Probe>> probes_;
