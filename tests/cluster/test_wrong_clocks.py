@@ -94,7 +94,6 @@ def test_logins_work_at_and_from_a_member_with_a_wrong_clock(make_recommended, c
     cluster = make_recommended(3)
     app, (wrong, sound, _) = cluster.grant("app", "--write", "/app/"), cluster.members
     admin = cluster.grant("admin", "--admin")
-    admin.consul("PUT", "/v1/acl/policy", {"Name": "reader", "Rules": 'key_prefix "" { policy = "read" }'})
 
     def is_accepted(issuer, judge):
         login = {"name": app.field("user"), "password": app.field("password")}
@@ -107,9 +106,9 @@ def test_logins_work_at_and_from_a_member_with_a_wrong_clock(make_recommended, c
             wrong.restart(f"--leader-priority {priority}")
         eventually(lambda leads=priority > 0: (cluster.leader() is wrong) == leads, 60)
         eventually(lambda: is_accepted(wrong, sound) and is_accepted(sound, wrong), 10)
-        short = admin.consul("PUT", "/v1/acl/token", {"ExpirationTTL": "10m", "Policies": [{"Name": "reader"}]}, wrong)
+        wanted = {"ExpirationTTL": "10m", "Policies": [{"Name": "global-management"}]}
+        headers = {"Authorization": admin.consul("PUT", "/v1/acl/token", wanted, wrong).json["SecretID"]}
         for member in (wrong, sound):
-            headers = {"Authorization": short.json["SecretID"]}
-            assert app.https(2379, "POST", "/v3/kv/range", {"key": "L2NvbnN1bC9h"}, headers, member).status == 200
+            assert app.https(2379, "POST", "/v3/kv/range", {"key": "YQ=="}, headers, member).status == 200
         (problem,) = json.loads(app.witan("status", "--json", code=None))["complaints"]
         assert problem.startswith("the clock of n1 differs")

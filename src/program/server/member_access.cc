@@ -52,7 +52,8 @@ Result<> MemberAccess::open(const config::Config& config, const Logger& log) {
   const config::AccessConfig& access = config.access;
   options_ = {.random = auth::random_secret,
               .hash_cost = access.hash_cost,
-              .token_ttl = access.jwt ? access.jwt->ttl : access.token_ttl};
+              .token_ttl = access.jwt ? access.jwt->ttl : access.token_ttl,
+              .time = options_.time};
   for (size_t left = hashing_threads(os::usable_cores()); left > 0; --left) {
     options_.hashing.push_back({&hashing_.emplace_back("passwords").loop(), std::make_shared<api::MatchedPasswords>()});
   }
