@@ -15,11 +15,10 @@ bool is_total(const Fault& fault) {
   return fault.kind == FaultKind::Silent || fault.kind == FaultKind::Frozen || is_cut_off;
 }
 
-// An agent's probes are small, so only the timeout of a large request shows that its own path drops large packets. Its
-// member may also fail first as the leader and then as a follower, and the agent leaves it only at its next report.
-// With five voters, a large write may have to fail at three followers before their complaints depose the leader.
+// An agent's probes are small, so only the timeout of a large request shows that its own path drops large packets. With
+// five voters, a large write may have to fail at three followers before their complaints depose the leader.
 bool is_detected_late(ClientKind client, size_t voters, const Fault& fault) {
-  return fault.kind == FaultKind::LargePackets && (voters > 3 || client == ClientKind::Agent);
+  return fault.kind == FaultKind::LargePackets && (voters > 3 || (client == ClientKind::Agent && fault.hits_clients));
 }
 
 Duration pause_at_partial_fault(ClientKind client, size_t voters, const std::vector<Fault>& faults) {
