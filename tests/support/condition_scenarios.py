@@ -17,7 +17,7 @@ import client
 import hosts
 import lasting_faults
 from condition_bed import scenario
-from recommended import READY, Recommended
+from recommended import Recommended
 from waiting import eventually
 
 
