@@ -151,7 +151,8 @@ def test_archiver_outlasts_an_outage_and_reports_no_backup_meanwhile(run, store,
             store.start()
         eventually(lambda: age_s() < 40, 90)
         assert running.interrupt() == 0
-    assert json.loads(run("restore", url, "--dry-run", "--json"))["revision"] == revision
+    # The archiver's reports to the cluster take revisions too.
+    assert json.loads(run("restore", url, "--dry-run", "--json"))["revision"] >= revision
     assert "all files are whole" in run("archive", url, "--verify")
 
 
