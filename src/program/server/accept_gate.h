@@ -30,6 +30,11 @@ class AcceptGate {
     if (waiting_.size() < kMaxWaiting) waiting_.push_back(std::move(connection));
   }
 
+  // The state's answer follows all its earlier deliveries to this client (core F1).
+  void after_deliveries(Task done) {
+    client_->status([done = std::move(done)](const node::Status&) mutable { done(); });
+  }
+
   void open() {
     if (std::exchange(open_, true)) return;
     for (auto& connection : std::exchange(waiting_, {})) front_end_->accept(std::move(connection));

@@ -27,8 +27,24 @@ void ApiLoop::measure(env::MetricPage& page) {
   for (const auto& front_end : front_ends_) front_end->measure(page);
 }
 
+void ApiLoop::when_current(Task task) {
+  loop_->post([this, task = std::move(task)]() mutable {
+    if (front_ends_.empty()) return task();
+    struct Waiting {
+      size_t front_ends;
+      Task task;
+    };
+    const auto waiting = std::make_shared<Waiting>(front_ends_.size(), std::move(task));
+    for (const auto& front_end : front_ends_) {
+      front_end->after_deliveries([waiting] {
+        if (--waiting->front_ends == 0) waiting->task();
+      });
+    }
+  });
+}
+
 void ApiLoop::open() {
-  loop_->post([this] {
+  when_current([this] {
     for (const auto& front_end : front_ends_) front_end->open();
   });
 }

@@ -37,6 +37,10 @@ class ApiLoop {
   void measure(env::MetricPage& page);
 
   // From any thread:
+  // Runs `task` on the loop when the present front ends know the state as it is now: its view, users and rights. Before
+  // its first delivery, a front end would take access control for switched off.
+  void when_current(Task task);
+  // Lets the connections pass, as soon as the front ends are current.
   void open();
   // Closes all connections. `done` runs on the loop when no connection is left.
   void stop(Task done);

@@ -8,6 +8,7 @@
 
 #include "core/node/testing/fake_client.h"
 #include "foundation/env/testing/fake_socket.h"
+#include "foundation/env/testing/test_loop.h"
 
 namespace witan::server {
 namespace {
@@ -32,7 +33,7 @@ class ApiLoopTest : public ::testing::Test {
   std::pair<FakeFrontEnd*, env::AcceptTarget> add() {
     FakeFrontEnd* made = nullptr;
     env::AcceptTarget target =
-        api_loop.add(std::make_unique<node::testing::FakeClient>(loop), [&made](env::Loop&, node::Client&) {
+        api_loop.add(std::make_unique<node::testing::FakeClient>(state), [&made](env::Loop&, node::Client&) {
           auto front_end = std::make_unique<FakeFrontEnd>();
           made = front_end.get();
           return front_end;
@@ -40,14 +41,19 @@ class ApiLoopTest : public ::testing::Test {
     run();
     return {made, std::move(target)};
   }
-  void run() {
+  void run_api_loop() {
     loop.stop();
     loop.run();
+  }
+  void run() {
+    run_api_loop();
+    state.run_for(seconds(1));
   }
   static void connect(env::AcceptTarget& target) {
     target.on_accept(std::make_unique<env::testing::FakeSocket>(std::make_shared<env::testing::Wire>()));
   }
 
+  env::testing::TestLoop state;  // carries the answers of the clients
   os::Loop loop{"test"};
   ApiLoop api_loop{loop};
 };
@@ -68,6 +74,18 @@ TEST_F(ApiLoopTest, ConnectionsWaitForTheirFrontEndUntilTheLoopIsOpen) {
   env::MetricPage page;
   api_loop.measure(page);
   EXPECT_EQ(page.value("connections"), 4.0);
+}
+
+// 1. The thread of an API loop starts late, and asks the state for the users and rights. 2. The member is ready, and
+// opens the loop. 3. A front end that served now would let every caller pass.
+TEST_F(ApiLoopTest, ConnectionsWaitUntilTheStateHasAnsweredTheLoop) {
+  auto [front_end, target] = add();
+  connect(target);
+  api_loop.open();
+  run_api_loop();
+  EXPECT_TRUE(front_end->connections.empty());
+  run();
+  EXPECT_EQ(front_end->connections.size(), 1u);
 }
 
 TEST_F(ApiLoopTest, StopWaitsForAllFrontEnds) {

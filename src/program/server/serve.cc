@@ -154,6 +154,8 @@ class MemberProcess {
   Result<> add_access_setup();
   void on_secured();
   // Passes waiting and later connections to the APIs, unless access control must be switched on first.
+  // Lets the connections of agents and of other datacenters pass, which do not wait at a gate.
+  void open_registry();
   void open_gates();
   void on_signal(int number);
   void on_removed(const Error& error);
@@ -209,8 +211,8 @@ class MemberProcess {
 
   bool ready_ = false;
   bool has_waited_for_leader_ = false;
-  bool is_secured_ = true;           // false until a cluster of a cluster file has had access control (core M18)
-  bool registry_is_secured_ = true;  // the same, on the last API loop
+  bool is_secured_ = true;            // false until a cluster of a cluster file has had access control (core M18)
+  bool registry_is_secured_ = false;  // the same on the last API loop, once the registry knows the users and rights
   bool waits_for_readmission_ = false;
   bool stopping_ = false;
   size_t api_loops_left_ = 0;
@@ -596,6 +598,7 @@ Result<> MemberProcess::start() {
   console_.start(*node_, *api_loops_.back(), {metrics_, access_.options(), options_.client_memory});
   TRY(add_access_setup());
   TRY(serve_apis());
+  if (is_secured_) open_registry();
   if (const std::string url = console_.url(); !url.empty()) log_.info("the console is at {}", url);
   if (!config_.cluster.members_file.empty()) members_file_.emplace(config_.cluster.members_file, loop_, *node_, log_);
   TRY(node_->start());
@@ -616,7 +619,7 @@ Result<> MemberProcess::add_access_setup() {
   api::AccessWishes wishes = access_.wishes();
   const std::optional<node::Identity> identity = TRY(node::read_identity(disk_, config_.data_dir));
   if (const auto origin = node::founding::origin_of(identity ? identity->token : "")) {
-    is_secured_ = registry_is_secured_ = false;
+    is_secured_ = false;
     wishes.founding_revision = origin->access_revision;
     wishes.on_secured = [this] { loop_.post([this] { on_secured(); }); };
   }
@@ -631,7 +634,7 @@ Result<> MemberProcess::add_access_setup() {
 // The state's loop has posted the new tables to all API loops when its present turn is over.
 void MemberProcess::on_secured() {
   state_loop_.post([this] {
-    api_loops_.back()->loop().post([this] { registry_is_secured_ = true; });
+    open_registry();
     loop_.post([this] {
       if (stopping_) return;
       is_secured_ = true;
@@ -643,6 +646,10 @@ void MemberProcess::on_secured() {
       if (has_waited_for_leader_) open_gates();
     });
   });
+}
+
+void MemberProcess::open_registry() {
+  api_loops_.back()->when_current([this] { registry_is_secured_ = true; });
 }
 
 void MemberProcess::open_gates() {
