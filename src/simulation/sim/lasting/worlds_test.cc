@@ -15,7 +15,8 @@ TEST(LastingFaults, EveryKindOfFaultIsDrawn) {
   Rng rng(1);
   for (int world = 0; world < 1000; ++world) drawn.insert(describe(draw_faults(rng).front()));
   constexpr size_t kOfPaths = size_t{4} * 4 * 2;  // kinds, patterns, and with or without the clients
-  EXPECT_EQ(drawn.size(), 5 + kOfPaths);
+  constexpr size_t kOfMachine = 6;
+  EXPECT_EQ(drawn.size(), kOfMachine + kOfPaths);
 }
 
 TEST(LastingFaults, ProbesWriteThroughoutAWorld) {
