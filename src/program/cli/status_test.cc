@@ -51,8 +51,9 @@ TEST(StatusTest, EachProblemIsReportedOnceWithTheMembersName) {
   cluster.members[0].clock_ms = -3600'000;
   for (size_t i : {0, 1}) cluster.members[i].errors = {"memberID:3 alarm:NOSPACE"};
   cluster.members[2] = {.id = MemberId(3), .name = "n3", .address = "h:3", .error = "connection refused"};
-  EXPECT_THAT(problems_of(cluster), ElementsAre("the clock of n1 differs from the majority's by -3600.0 s",
-                                                "n3 does not answer: connection refused", "alarm NOSPACE of n3"));
+  EXPECT_THAT(problems_of(cluster),
+              ElementsAre("n3 does not answer: connection refused",
+                          "the clock of n1 differs from the majority's by -3600.0 s", "alarm NOSPACE of n3"));
   EXPECT_THAT(json_of(cluster), HasSubstr(R"("name":"n3","address":"h:3","reachable":false,"role":"unreachable",)"
                                           R"("error":"connection refused"})"));
 }

@@ -114,6 +114,7 @@ States states_of(const cli::ClientCommand& command, const std::string& name) {
 States states_of(const Invocation& in, const std::string& name) {
   if (in.client) return states_of(*in.client, name);
   if (in.serve) return states_of(*in.serve);
+  if (name == "--conditions") return {{name, in.text.starts_with(R"({"conditions":)")}};
   if (in.status) return {{"--json", in.status->json}};
   if (in.cert) return {{"--json", in.cert->json}};
   if (const auto& it = in.import_consul)

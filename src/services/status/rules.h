@@ -10,7 +10,7 @@
 namespace witan::health {
 
 // One case without values for each member that has answered, and for which `holds` is true.
-Cases members_where(const ClusterStatus& cluster, auto holds) {
+Cases members_where(const ClusterStatus& cluster, const auto& holds) {
   Cases cases;
   for (const MemberStatus& member : cluster.members) {
     if (member.answers() && holds(member)) cases.push_back({{name_of(member)}, {}});
