@@ -1,4 +1,4 @@
-// For a process that ends without exit(): by _exit(), by exec or by a signal.
+// Waits for the work that objects leave behind, and ends a process without exit(): by _exit(), by exec or by a signal.
 #pragma once
 
 #include <chrono>
@@ -18,5 +18,10 @@ WITAN_API void end_all_clients();
 // which the attempts continue, and later calls no longer wait for these releases.
 WITAN_API Result<> await_releases(const Client& client, std::chrono::nanoseconds timeout);
 WITAN_API void await_releases(const Client& client, std::chrono::nanoseconds timeout, Callback<void> done);
+
+// Waits until the client's callbacks that run or are due have returned. Call it after the destruction of a Watch or a
+// Config, and before you free what its callback uses. Does not wait for servers. Errors: Timeout; Refused within a
+// callback of this client, which would wait for itself.
+WITAN_API Result<> await_callbacks(const Client& client, std::chrono::nanoseconds timeout);
 
 }  // namespace witan

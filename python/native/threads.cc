@@ -49,6 +49,8 @@ bool try_thread(std::function<void()> task) {
     std::thread([task = std::move(task)] {
       sigset_t all;
       sigfillset(&all);
+      // As in the library's threads, a fault must reach Python's faulthandler.
+      for (const int fault : {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS}) sigdelset(&all, fault);
       pthread_sigmask(SIG_BLOCK, &all, nullptr);
       task();
     }).detach();

@@ -1,4 +1,7 @@
 // The waits that take no thread, and the ends of sessions, against a real server.
+#include <pthread.h>
+#include <signal.h>
+
 #include <chrono>
 #include <cstdlib>
 #include <future>
@@ -41,6 +44,39 @@ class CallbackFormsTest : public ::testing::Test {
   Client client{server.endpoint(), {.timeout = 30s}};
   Session session{client, 600s};
 };
+
+TEST_F(CallbackFormsTest, ProgramWaitsForTheLastCallbackOfADestroyedWatch) {
+  const Awaited<void> inner_wait;
+  std::promise<void> release;
+  bool has_returned = false;
+  {
+    const Watch watch = client.watch("/k/", [&](const auto&) {
+      inner_wait.callback()(await_callbacks(client, 30s));
+      release.get_future().wait();
+      has_returned = true;
+    });
+    EXPECT_EQ(inner_wait.get().error().code, Code::Refused);
+  }
+  server.kill();
+  EXPECT_EQ(await_callbacks(client, 10ms).error().code, Code::Timeout);
+  release.set_value();
+  EXPECT_TRUE(await_callbacks(client, 30s));
+  EXPECT_TRUE(has_returned);
+  EXPECT_TRUE(await_callbacks(Client("no address"), 30s));
+}
+
+TEST_F(CallbackFormsTest, CallbacksBlockSignalsButNotThoseOfFaults) {
+  std::promise<sigset_t> seen;
+  client.get("/k", [&](const auto&) {
+    sigset_t mask;
+    ::pthread_sigmask(SIG_BLOCK, nullptr, &mask);
+    seen.set_value(mask);
+  });
+  const sigset_t mask = seen.get_future().get();
+  EXPECT_EQ(sigismember(&mask, SIGTERM), 1);
+  for (const int fault : {SIGSEGV, SIGBUS, SIGFPE, SIGILL}) EXPECT_EQ(sigismember(&mask, fault), 0);
+  EXPECT_TRUE(await_callbacks(client, 30s));
+}
 
 TEST_F(CallbackFormsTest, EachWaitForAViewEndsOnceUnlessItIsDropped) {
   const Group observer(client, "/g");

@@ -1,6 +1,7 @@
-// The calls by which a program learns that a session or a release has ended.
+// The calls by which a program learns that a session, a release or a callback has ended.
 #include <atomic>
 #include <functional>
+#include <future>
 #include <memory>
 #include <utility>
 
@@ -42,6 +43,19 @@ Result<> await_releases(const Client& client, std::chrono::nanoseconds timeout) 
 
 void await_releases(const Client& client, std::chrono::nanoseconds timeout, Callback<void> done) {
   library::Access::engine(client)->begin(library::await_releases_call(timeout), std::move(done));
+}
+
+// The mark passes the loop first, where the destructors of handles drop their callbacks.
+Result<> await_callbacks(const Client& client, std::chrono::nanoseconds timeout) {
+  library::Engine& engine = *library::Access::engine(client);
+  if (engine.forked()) return engine.refusal().value_or(Error());
+  if (engine.is_in_callback()) return fail(Code::Refused, "await_callbacks() cannot be called in a callback");
+  const auto passed = std::make_shared<std::promise<void>>();
+  const std::future<void> end = passed->get_future();
+  auto mark = [&engine, passed] { engine.call_back([passed] { passed->set_value(); }); };
+  engine.refusal() ? mark() : engine.post([mark](client::Api&) { mark(); });
+  if (end.wait_for(Wait(timeout).limit()) == std::future_status::ready) return {};
+  return fail(Code::Timeout, "a callback of the client is still running");
 }
 
 Watch Session::watch_losses(std::function<void()> on_loss) const {

@@ -78,6 +78,7 @@ class Engine {
   // Runs `task` on the callback thread, after all earlier callbacks.
   // Without that thread, the task runs inside this call.
   void call_back(Task task) { callbacks_ != nullptr ? callbacks_->loop().post(std::move(task)) : task(); }
+  bool is_in_callback() const { return callbacks_ != nullptr && callbacks_->id() == std::this_thread::get_id(); }
 
   // Shares an object of the user, such as a callback, with the loop. The last reference can be dropped on any thread.
   // The object is destroyed on the callback thread, because its destructor may block or call the library.
