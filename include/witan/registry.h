@@ -74,6 +74,9 @@ class WITAN_API Registration {
  public:
   // Registers the instance and its checks in one transaction, in the background. Replaces an instance of the service
   // with the same node and id. If a later instance replaces this one, this object leaves the later instance alone.
+  //
+  // To change the metadata, tags or zone, assign a new Registration of the same session. Callers see no gap, and an
+  // unchanged probe keeps its result.
   Registration(const Session& session, const std::string& service, const Instance& instance, const Probe& probe = {});
 
   // Replaces Instance::health in the background. `note` tells operators the reason. With a probe, the worse of both

@@ -1,18 +1,17 @@
 witan_module(
   NAME client/connection
-  SOURCES reporter.cc
-          api.cc batcher.cc cache.cc channel.cc counter.cc election.cc followed_service.cc group.cc held_keys.cc
+  SOURCES api.cc batcher.cc cache.cc channel.cc counter.cc election.cc followed_service.cc group.cc held_keys.cc
           listing.cc login.cc messages.cc picker.cc queue.cc range_follower.cc registration.cc registry.cc
-          instance_set.cc
+          instance_set.cc reporter.cc
           service_index.cc session.cc table.cc watch.cc watch_stream.cc
           pager.cc rejections.cc server_version.cc state_proof.cc troubles.cc view_watch.cc releases.cc
           guarded_service.cc instance_file.cc denial.cc error_kind.cc resumption.cc connector.cc ping_schedule.cc
-  HEADERS reporter.h
-          api.h backoff.h cache.h channel.h counter.h election.h group.h listing.h login.h messages.h mutex.h queue.h
+  HEADERS api.h backoff.h cache.h channel.h counter.h election.h group.h listing.h login.h messages.h mutex.h queue.h
           followed_service.h held_keys.h picker.h registration.h registry.h instance_set.h service_index.h
           batcher.h names.h range_follower.h session.h slices.h table.h testing/fake_etcd.h watch.h watch_stream.h
           grpc_timeout.h pager.h rejections.h server_version.h state_proof.h troubles.h view_watch.h releases.h busy.h
           guarded_service.h instance_file.h denial.h error_kind.h resumption.h connector.h ping_schedule.h
+          instance_slots.h reporter.h
   TESTS api_test.cc cache_test.cc channel_test.cc counter_test.cc election_test.cc group_test.cc listing_test.cc
         login_test.cc messages_test.cc queue_test.cc session_test.cc table_test.cc
         held_keys_test.cc picker_test.cc registry_test.cc watch_stream_test.cc watch_test.cc

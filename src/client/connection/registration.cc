@@ -17,6 +17,7 @@ namespace witan::client {
 namespace {
 
 constexpr Duration kRegistrationTimeout = seconds(5);  // of one request
+constexpr Duration kSuccessorPoll = milliseconds(10);
 
 // The value of a fence is a number in hexadecimal digits: the revision at which the registration began, and then its
 // token. The values of later registrations are therefore higher. Release 0.1 writes only a token.
@@ -51,11 +52,13 @@ class Registration::Writer {
   Writer(Session& session, RegistrationEntry entry)
       : session_(session), api_(session.api()), service_(std::move(entry.service)),
         token_(fmt::format("{:0{}x}", entry.token, kFenceDigits)), reported_(check_for(service_, "status")),
-        probed_(check_for(service_, "service")), pause_(api_.loop()) {
+        probed_(check_for(service_, "service")), slot_(session.instance_slots().at(key_of(service_))),
+        pause_(api_.loop()) {
     if (entry.has_default_node) default_node_ = service_.node;
     reported_.status = entry.status;
     probed_.probe = std::move(entry.probe);
     if (auto valid = validate_entry(service_, probed_); !valid) invalid_ = valid.error();
+    set_starting(!invalid_);
   }
 
   void start(Session::ListenerId listener) {
@@ -74,6 +77,7 @@ class Registration::Writer {
   }
   void close() {
     closed_ = true;
+    set_starting(false);
     release_ = api_.releases().begin();
     ++wanted_;
     proceed();
@@ -121,12 +125,16 @@ class Registration::Writer {
   void release_instance() { session_.held_keys().remove(key_of(service_), std::exchange(held_instance_, 0)); }
   // Registers again, unless the instance was deregistered.
   void check_deletion(Revision created);
+  void set_starting(bool is_starting) {
+    if (is_starting != is_starting_) is_starting ? ++slot_->starting : --slot_->starting;
+    is_starting_ = is_starting;
+  }
   void proceed();
   void on_read(const TxnResponse& read);
   bool is_successor(const KeyValue& instance, const KeyValue& its_fence) const;
   void write(const KeyValue& fence, const KeyValue& instance);
   void finish(uint64_t version, Result<> outcome);
-  std::vector<RequestOp> additions(bool registered) const;
+  std::vector<RequestOp> additions(const KeyValue& fence, const KeyValue& instance) const;
   std::vector<RequestOp> deletions(const KeyValue& fence, const KeyValue& instance) const;
   void send(const TxnRequest& request, Function<void(const TxnResponse&)> on_success, Task on_not_done = nullptr);
   void on_error(const Error& error);
@@ -145,6 +153,8 @@ class Registration::Writer {
   const std::string token_;   // the end of the value of the fence
   registry::Check reported_;  // the program sets its status
   registry::Check probed_;    // a member sets its status
+  const std::shared_ptr<InstanceSlot> slot_;
+  bool is_starting_ = false;  // counts in InstanceSlot::starting
   std::optional<Error> invalid_;
   Session::ListenerId listener_ = 0;
   LeaseId lease_ = 0;
@@ -174,6 +184,13 @@ void Registration::Writer::proceed() {
     return;
   }
   busy_ = true;
+  // A successor replaces the instance in one revision, so a deletion before that would only cause a gap.
+  if (closed_ && last_used_ == lease_ && slot_->starting > 0) {
+    return pause_.start(kSuccessorPoll, [this] {
+      busy_ = false;
+      proceed();
+    });
+  }
   TxnRequest request;
   request.success = {{RangeRequest{.key = fence_key()}}, {RangeRequest{.key = key_of(service_)}}};
   // The farewell gets one attempt, because etcd refuses a put at a full quota, but no deletion.
@@ -252,14 +269,19 @@ void Registration::Writer::write(const KeyValue& fence, const KeyValue& instance
   request.compare = {Compare::mod_revision(fence_key(), CompareResult::Equal, fence.mod_revision),
                      Compare::mod_revision(key_of(service_), CompareResult::Equal, instance.mod_revision)};
   const bool registered = is_own(fence) && instance.lease == lease_;
-  request.success = closed_ ? deletions(fence, instance) : additions(registered);
+  request.success = closed_ ? deletions(fence, instance) : additions(fence, instance);
   request.use_reserve = closed_ || registered;  // a full quota must not hide a new status or the end of the instance
   const LeaseId used_before = std::exchange(last_used_, lease_);
   send(
       request,
-      [this, used_before, version = wanted_, created = instance.create_revision](const TxnResponse& written) {
+      [this, used_before, adds = !closed_, version = wanted_,
+       created = instance.create_revision](const TxnResponse& written) {
         if (used_before == 0 && !default_node_.empty() && service_.node != default_node_)
           api_.troubles().on_refusal_avoided();
+        if (adds) {
+          slot_->token = token_;
+          slot_->probe = registry::encode(probed_);
+        }
         hold_instance(created != 0 ? created : written.header.revision);
         finish(version, {});
       },
@@ -268,6 +290,7 @@ void Registration::Writer::write(const KeyValue& fence, const KeyValue& instance
 
 // May destroy the writer.
 void Registration::Writer::finish(uint64_t version, Result<> outcome) {
+  set_starting(false);
   written_ = version;
   outcome_ = std::move(outcome);
   busy_ = false;
@@ -276,12 +299,16 @@ void Registration::Writer::finish(uint64_t version, Result<> outcome) {
   proceed();
 }
 
-// A registered instance gets only the new status, so that the result of its probe stays.
-std::vector<RequestOp> Registration::Writer::additions(bool registered) const {
+// The result of a probe stays if the instance is registered already, or if its predecessor in this session has the same
+// probe. A registered instance gets only the new status.
+std::vector<RequestOp> Registration::Writer::additions(const KeyValue& fence, const KeyValue& instance) const {
   std::vector<RequestOp> ops = {put(fence_key(), fence_value()), put(key_of(reported_), registry::encode(reported_))};
-  if (registered) return ops;
-  const bool has_probe = probed_.probe.uses_network();
-  ops.push_back(has_probe ? put(key_of(probed_), registry::encode(probed_)) : erase(key_of(probed_)));
+  const bool has_instance = instance.lease == lease_;
+  if (has_instance && is_own(fence)) return ops;
+  const std::string probe = registry::encode(probed_);
+  const bool inherits_probe = has_instance && slot_->probe == probe && fence.value.ends_with(slot_->token);
+  if (!inherits_probe)
+    ops.push_back(probed_.probe.uses_network() ? put(key_of(probed_), probe) : erase(key_of(probed_)));
   ops.push_back(put(key_of(service_), registry::encode(service_)));
   return ops;
 }
@@ -316,6 +343,7 @@ void Registration::Writer::send(const TxnRequest& request, Function<void(const T
 }
 
 void Registration::Writer::on_error(const Error& error) {
+  set_starting(false);
   if (!certainly_not_done(error)) {
     keep_fence_ = true;
   } else if (error.code == Code::NotFound) {

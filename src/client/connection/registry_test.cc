@@ -78,6 +78,32 @@ TEST_F(RegistryTest, NewStatusKeepsTheResultOfTheProbe) {
   EXPECT_EQ(views(), Views{"80 warning;"});
 }
 
+TEST_F(RegistryTest, ReplacementLeavesNoGapAndKeepsTheResultOfAnUnchangedProbe) {
+  const registry::Probe probe{.kind = registry::CheckKind::Tcp, .target = "n:80"};
+  auto self = add(session_, 80, probe);
+  views();
+  etcd_.put("/witan/checks/n/service:i", R"({"service_id":"i","status":"passing"})", session_.lease());
+  views();
+  self = add(session_, 81, probe);
+  EXPECT_EQ(views(), Views{"81 passing;"});
+  for (uint16_t port = 82; port <= 85; ++port) self = add(session_, port, probe);
+  EXPECT_EQ(views(), Views{"85 passing;"});
+  self = add(session_, 86, {.kind = registry::CheckKind::Tcp, .target = "n:86"});
+  EXPECT_EQ(views(), Views{"86 critical;"});
+  self.reset();
+  EXPECT_EQ(views(), Views{""});
+}
+
+TEST_F(RegistryTest, RefusedSuccessorDoesNotKeepTheInstanceOfItsPredecessor) {
+  auto self = add(session_, 80);
+  views();
+  etcd_.set_writes(FakeEtcd::Writes::ReserveOnly);
+  self = add(session_, 81);
+  EXPECT_EQ(views(), Views{""});
+  etcd_.set_writes(FakeEtcd::Writes::All);
+  EXPECT_EQ(views(), Views{"81 passing;"});
+}
+
 TEST_F(RegistryTest, FullQuotaRefusesANewInstanceButNoNewStatus) {
   etcd_.set_writes(FakeEtcd::Writes::ReserveOnly);
   const auto self = add(session_, 80);

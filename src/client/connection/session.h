@@ -9,6 +9,7 @@
 #include "client/connection/api.h"
 #include "client/connection/backoff.h"
 #include "client/connection/held_keys.h"
+#include "client/connection/instance_slots.h"
 #include "client/connection/messages.h"
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
@@ -86,6 +87,7 @@ class Session {
   Queue& queue() const { return *queue_; }
   // The keys whose deletion by others is noticed within half of the TTL.
   HeldKeys& held_keys() { return held_keys_; }
+  InstanceSlots& instance_slots() { return instance_slots_; }
 
  private:
   void grant();
@@ -112,6 +114,7 @@ class Session {
   const Duration timeout_;  // of a grant or keep-alive
   const uint64_t id_;       // in Api::sessions_
   HeldKeys held_keys_;
+  InstanceSlots instance_slots_;
   LeaseId lease_ = 0;
   uint64_t restores_ = 0;        // Api::restores() when lease_ was granted
   Instant deadline_;             // of lease_
