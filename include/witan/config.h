@@ -104,6 +104,7 @@ class Config : public ConfigBase {
   // than that of its cache file.
   using Parser = std::function<Result<T>(std::string_view bytes)>;
   // Called with the first version, and after each change of current(). A slow callback skips outdated versions.
+  // An exception counts as report_failure() for that version.
   using OnChange = std::function<void(std::shared_ptr<const T> value, int64_t version)>;
 
   // Reads the cache file, and does not wait for servers. Pushes wait for this program as long as `session` lives.
@@ -208,9 +209,10 @@ struct PushResult {
   // failed, another push has not ended, or the push was stopped. Invalid: the version exceeds 1 MiB. After each error
   // but Unknown, the previous version stays active.
   Result<> outcome;
-  int64_t version = 0;                      // 0 if the version was not offered
-  std::vector<ConfigFollower> followers{};  // at the end of the push
-  std::vector<std::string> canaries{};      // ids
+  int64_t version = 0;  // 0 if the version was not offered
+  // At the end of the push. Then follow, with a warning, the programs that have ended while they applied the version.
+  std::vector<ConfigFollower> followers{};
+  std::vector<std::string> canaries{};  // ids
 
   explicit operator bool() const { return outcome.has_value(); }
 };

@@ -118,6 +118,26 @@ class ConfigurationTest : public testing::Test {
   std::deque<Pusher> pushers_;
 };
 
+TEST_F(ConfigurationTest, PushNamesAFollowerThatDiesAfterTheActivationButNoEarlyLeaver) {
+  Program& crashing = follow("A");
+  Program& leaving = follow("B");
+  follow("C");
+  Pusher& pusher = begin({.bytes = "fatal"});
+  ASSERT_TRUE(loop_.run_until([&] {
+    const client::KeyValue* const key = etcd_.find(kKeys.history());
+    return key != nullptr && !history_in(*key)->versions.empty();
+  }));
+  crashing.client.pause(true);
+  leaving.client.pause(true);
+  etcd_.end_lease(leaving.session.lease());
+  loop_.run_for(seconds(2));
+  etcd_.end_lease(crashing.session.lease());
+  EXPECT_EQ(outcome(pusher), "active");
+  ASSERT_EQ(pusher.end->departed.size(), 1);
+  EXPECT_EQ(pusher.end->departed.begin()->second.name, "A");
+  EXPECT_EQ(pusher.end->reports.size(), 1);
+}
+
 TEST_F(ConfigurationTest, OneRejectionLeavesTheOldVersionEverywhere) {
   Program& a = follow("A");
   Program& b = follow("B");

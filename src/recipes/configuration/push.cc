@@ -21,6 +21,9 @@ constexpr Duration kProgressInterval = seconds(1);
 constexpr Duration kWaitForLastAnswers = seconds(1);
 // After this time without a lease, take_lease() asks the servers for the reason.
 constexpr Duration kProbeDelay = milliseconds(500);
+// The report of a crashed follower stays until its lease ends. So a follower that is gone within this time after the
+// activation has ended in order or earlier, and not because of the new version.
+constexpr Duration kOrderlyDeparture = milliseconds(500);
 
 Result<> validate(const PushRequest& request) {
   if (request.bytes.size() > kMaxVersionBytes) {
@@ -171,6 +174,7 @@ void Push::advance() {
 
 void Push::enter(Phase phase) {
   phase_ = phase;
+  if (phase == Phase::Spreading) departure_timer_.start(kOrderlyDeparture, [this] { tally_.count_departures(); });
   phase_timer_.start(phase == Phase::Observing ? request_.canary_time : request_.patience, [this] { on_timeout(); });
   report_progress();
 }
@@ -369,10 +373,12 @@ void Push::finish(Result<> outcome) {
   pause_.start(Duration::zero(), [this, outcome = std::move(outcome)] {
     watch_.reset();
     if (session_) session_->close();
+    Reports departed = tally_.departed();  // before take_reports() adds the slow followers
     done_({.outcome = outcome,
            .version = phase_ == Phase::Waiting ? VersionId() : offer_.id,
            .reports = tally_.take_reports(),
-           .canaries = tally_.canaries()});
+           .canaries = tally_.canaries(),
+           .departed = std::move(departed)});
   });
 }
 

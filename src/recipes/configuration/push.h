@@ -59,6 +59,9 @@ struct Progress {
   size_t total = 0;
 };
 
+// The warning of a follower of PushEnd::departed in a witan::PushResult.
+inline constexpr const char* kDeparted = "has ended or lost its lease before it had applied the version";
+
 struct PushEnd {
   // Errors: Refused after a rejection, a failed canary, a timeout or cancel(); Unknown if the version may be active;
   // the others come from the request or from the servers. After each error but Unknown, the version is never activated.
@@ -66,6 +69,7 @@ struct PushEnd {
   VersionId version;  // the number is 0 if the version was not offered
   Reports reports;
   std::map<std::string, std::string> canaries;  // id -> name
+  Reports departed{};                           // have ended after the activation, and before they had applied it
 };
 
 // The offer and the offered version belong to a lease of the push, so they end with its process. Each write compares
@@ -146,7 +150,8 @@ class Push {
 
   env::Timer phase_timer_;
   env::Timer progress_timer_;
-  env::Timer setup_timer_;  // until the push has a lease and a view
+  env::Timer setup_timer_;                   // until the push has a lease and a view
+  env::Timer departure_timer_{api_.loop()};  // see kOrderlyDeparture
   env::Timer pause_;
   client::Backoff backoff_;
   Guard guard_;

@@ -44,14 +44,23 @@ void Tally::recount() {
   for (const auto& [id, report] : reports_) add(counts_of(id, report));
 }
 
+void Tally::on_removed(const std::string& id, const Report& last) {
+  if (counts_departures_ && counts_of(id, last).finished == 0) departed_.emplace(id, last);
+}
+
 void Tally::set(const std::string& id, std::optional<Report> report) {
-  if (const auto old = reports_.extract(id)) subtract(counts_of(id, old.mapped()));
+  if (const auto old = reports_.extract(id)) {
+    subtract(counts_of(id, old.mapped()));
+    on_removed(id, old.mapped());
+  }
   if (!report) return;
+  departed_.erase(id);
   add(counts_of(id, *report));
   reports_.emplace(id, *std::move(report));
 }
 
 Reports Tally::take_reports() {
+  for (const auto& [id, report] : reports_) on_removed(id, report);
   counts_ = {};
   return std::exchange(reports_, {});
 }

@@ -31,6 +31,8 @@ class Tally {
   void set(const std::string& id, std::optional<Report> report);
   // Removes all reports. The version and the choice of canaries stay.
   Reports take_reports();
+  // From now on, a follower that is removed before it has finished counts as *departed*, until it returns.
+  void count_departures() { counts_departures_ = true; }
 
   // These functions visit each report once, and a push calls each function once at most.
   void set_version(const VersionId& version);
@@ -45,6 +47,7 @@ class Tally {
   size_t size() const { return reports_.size(); }
   const Counts& counts() const { return counts_; }
   const std::map<std::string, std::string>& canaries() const { return canaries_; }
+  const Reports& departed() const { return departed_; }  // their last reports
   bool lost_canary() const { return counts_.canaries < canaries_.size(); }
 
  private:
@@ -52,11 +55,14 @@ class Tally {
   void add(const Counts& counts);
   void subtract(const Counts& counts);
   void recount();
+  void on_removed(const std::string& id, const Report& last);
 
   VersionId version_{.number = -1};  // no report names this version
   Reports reports_;
   std::map<std::string, std::string> canaries_;  // id -> name
   Counts counts_;                                // the sum of counts_of() over reports_
+  bool counts_departures_ = false;
+  Reports departed_;
 };
 
 }  // namespace witan::configuration

@@ -21,6 +21,7 @@
 #include "recipes/configuration/commands/commands.h"
 #include "recipes/configuration/commands/unasked_users.h"
 #include "recipes/configuration/format.h"
+#include "recipes/configuration/push.h"
 
 namespace witan::cli {
 namespace {
@@ -62,6 +63,7 @@ std::string answer_to_push(const ConfigFollower& follower, const PushResult& res
   if (follower.rejected == result.version) {
     return fmt::format("{}: {}", canary || follower.version == result.version ? "failed" : "rejected", follower.reason);
   }
+  if (follower.warning == configuration::kDeparted) return follower.warning;
   if (result && !has_applied_push(follower, result)) return "not applied yet";
   if (!result && follower.accepted != result.version) return "no answer";
   return canary ? "accepted (canary)" : "accepted";

@@ -54,6 +54,10 @@ ConfigVersion config_version_of(const configuration::Activation& activation) {
 PushResult push_result_of(const configuration::PushEnd& end) {
   PushResult result{
       .outcome = end.outcome, .version = end.version.number, .followers = config_followers_of(end.reports)};
+  for (ConfigFollower& gone : config_followers_of(end.departed)) {
+    gone.warning = configuration::kDeparted;
+    result.followers.push_back(std::move(gone));
+  }
   for (const auto& [id, name] : end.canaries) result.canaries.push_back(id);
   return result;
 }

@@ -174,6 +174,8 @@ class ConfigState {
   const std::shared_ptr<os::ReplacedFile> cache_file_;  // may be null
   const std::shared_ptr<LatestConfig> latest_ = std::make_shared<LatestConfig>();
   const Cancelled cancelled_ = std::make_shared<std::atomic<bool>>(false);
+  // For tasks on the loop, which may outlive this object. Valid there until `cancelled_` is set.
+  const std::shared_ptr<configuration::Follower*> follower_on_loop_ = std::make_shared<configuration::Follower*>();
   const DetachedThreads threads_{"witan-config"};  // parse and write
   std::optional<OnLoop<configuration::Follower>> follower_;
 };
@@ -189,8 +191,12 @@ ConfigState::ConfigState(std::shared_ptr<SessionState> session, std::string_view
   }
   if (start->initial) latest_->set(*start->initial, false);
   follower_.emplace(session_->shared_engine(), [owner = session_, keys = *keys_, start = *std::move(start),
-                                                handlers = handlers(std::move(setup.on_change))](client::Api&) mutable {
-    return std::make_unique<configuration::Follower>(owner->on_loop(), keys, std::move(start), std::move(handlers));
+                                                handlers = handlers(std::move(setup.on_change)),
+                                                on_loop = follower_on_loop_](client::Api&) mutable {
+    auto made =
+        std::make_unique<configuration::Follower>(owner->on_loop(), keys, std::move(start), std::move(handlers));
+    *on_loop = made.get();
+    return made;
   });
 }
 
@@ -257,14 +263,21 @@ configuration::Follower::Handlers ConfigState::handlers(ConfigCallback on_change
     });
   };
   if (on_change) {
-    out.announce = [&owner = engine(), weak, callback = engine().adopt(std::move(on_change)), cancelled = cancelled_](
-                       const configuration::Version& version, Task done) {
+    out.announce = [&owner = engine(), weak, callback = engine().adopt(std::move(on_change)), cancelled = cancelled_,
+                    follower = follower_on_loop_](const configuration::Version& version, Task done) {
       const auto applied = [weak, done = std::make_shared<Task>(std::move(done))] {
         const std::shared_ptr<Engine> living = weak.lock();
         if (living != nullptr && !living->forked()) living->post([done](client::Api&) { (*done)(); });
       };
-      owner.call_back([callback, cancelled, version, applied] {
-        if (!*cancelled) (*callback)(config_value_in(version.parsed), version.id.number, applied);
+      owner.call_back([&owner, callback, cancelled, follower, version, applied] {
+        if (*cancelled) return;
+        const int64_t number = version.id.number;
+        const auto thrown = exception_of([&] { (*callback)(config_value_in(version.parsed), number, applied); });
+        if (!thrown || owner.forked()) return;
+        owner.post([cancelled, follower, number, reason = "on_change has thrown: " + *thrown](client::Api&) {
+          if (!*cancelled) (*follower)->report_failure(number, reason);
+        });
+        applied();
       });
     };
   }

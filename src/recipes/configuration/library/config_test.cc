@@ -59,6 +59,18 @@ TEST_F(LibraryConfigTest, ErrorsAndExceptionsOfTheParserReachThePusher) {
   EXPECT_EQ(*kept, 1);
 }
 
+TEST_F(LibraryConfigTest, ExceptionOfOnChangeFailsOnlyItsVersion) {
+  const auto on_change = [](const std::shared_ptr<const int>& value, int64_t) {
+    if (*value == 13) throw std::runtime_error("unlucky");
+  };
+  const Config<int> config(client, "/c", parse_number, {.fallback = "1", .program = "p"}, on_change);
+  ASSERT_TRUE(config.wait_ready(60s));
+  EXPECT_THAT(admin.push("13", {.canary_percent = 100}).outcome.error().message, HasSubstr("thrown: unlucky"));
+  EXPECT_EQ(admin.push("13").followers.at(0).reason, "on_change has thrown: unlucky");
+  EXPECT_EQ(admin.push("14").followers.at(0).reason, "");
+  EXPECT_EQ(*config.current(), 14);
+}
+
 TEST_F(LibraryConfigTest, HangingParserDelaysNoCallbackAndNoLaterVersion) {
   std::promise<void> release;
   const auto parser = [released = release.get_future().share()](std::string_view bytes) {
