@@ -67,7 +67,9 @@ Result<std::unique_ptr<ProcessTree>> prepare_job(const Job& job, JobPipe& output
        .streams = {input.get(), (job.isolated ? errors_end : output_end).get(), errors_end.get()},
        .rules = {.notice = job.notice,
                  .survivors = job.survivors,
-                 .owner = job.isolated ? ProgramOwner::Server : ProgramOwner::Command}});
+                 .owner = job.isolated ? ProgramOwner::Server : ProgramOwner::Command,
+                 .linger = job.linger,
+                 .linger_end = job.linger_end}});
 }
 
 // Returns whether any bytes have arrived.
@@ -136,6 +138,7 @@ Result<JobResult> run_job(const Job& job) {
   result.exit_code = status.exit_code;
   result.stopped = status.stopped;
   result.watchdog_signalled = status.watchdog_signalled;
+  result.killed_leftovers = status.killed_leftovers;
   return result;
 }
 

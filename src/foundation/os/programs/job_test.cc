@@ -21,6 +21,19 @@ TEST(Job, BackgroundProcessDoesNotDelayTheResult) {
   EXPECT_EQ(run_job(shell("sleep 1000 & echo done")).value().output, "done\n");
 }
 
+TEST(Job, LeftoverFinishesWithinTheLingerTimeOrIsReportedAsKilled) {
+  Job job = shell("(sleep 0.5; echo late) &");
+  job.linger = seconds(60);
+  const JobResult finished = run_job(job).value();
+  EXPECT_EQ(finished.output, "late\n");
+  EXPECT_FALSE(finished.killed_leftovers);
+  job.words.back() = "sleep 1000 &";
+  job.linger_end = Instant();
+  const JobResult killed = run_job(job).value();
+  EXPECT_EQ(killed.exit_code, 0);
+  EXPECT_TRUE(killed.killed_leftovers);
+}
+
 TEST(Job, EndlessOutputAndMissingProgramAreErrors) {
   EXPECT_EQ(run_job(shell("yes")).error().code, Code::Exhausted);
   EXPECT_EQ(run_job({.words = {"/no/such/program"}}).error().code, Code::NotFound);

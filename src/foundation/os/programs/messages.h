@@ -38,6 +38,10 @@ struct ProgramRules {
   ProgramOwner owner = ProgramOwner::Command;
   UnknownFormat unknown_format = UnknownFormat::Fails;
   sigset_t blocked_signals{};  // at the start of the program
+  // With daemons as survivors: how long the rest of the process group may work on after the program's exit. It always
+  // gets a moment, and no more than that after `linger_end`, a time of boot_now().
+  Duration linger{};
+  Instant linger_end = Instant::never();
 };
 
 // Each kind is a function of ProcessTree.
@@ -68,6 +72,7 @@ struct ProgramStatus {
   int ended_by = 0;                 // that signal
   bool stopped = false;             // the program still ran at ProcessTree::stop(), or at the end of its limit
   bool watchdog_signalled = false;  // a supervisor has asked the watchdog to end, and so probably all processes
+  bool killed_leftovers = false;    // processes of the group have outlasted ProgramRules::linger
 };
 
 // Shells report a program that has ended by signal N with this exit code plus N.

@@ -238,7 +238,8 @@ void Watchdog::on_program_ended() {
   } else if (rules_.survivors == Survivors::All) {
     stage_ = Stage::Done;
   } else {
-    enter(Stage::Detaching, kDetachTime);
+    const Duration linger = std::min(rules_.linger, rules_.linger_end - boot_now());
+    enter(Stage::Detaching, std::max(linger, kDetachTime));
   }
 }
 
@@ -254,6 +255,7 @@ void Watchdog::advance() {
   } else if (stage_ == Stage::Watching && program_reaped_) {
     on_program_ended();
   } else if (stage_ == Stage::Detaching && (time_is_up || group_is_empty())) {
+    status_.killed_leftovers = !group_is_empty();
     enter(Stage::KillingGroup, kKillTime);
   }
   if (stage_ != Stage::KillingAll && stage_ != Stage::KillingGroup) return;

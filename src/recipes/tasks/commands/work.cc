@@ -23,6 +23,7 @@
 #include "program/cli/terminal.h"
 #include "program/cli/until_signal.h"
 #include "recipes/tasks/commands/actions.h"
+#include "recipes/tasks/library/queue_state.h"
 #include "recipes/tasks/records.h"
 #include "witan/session.h"
 
@@ -38,6 +39,12 @@ constexpr Duration kSignalSpread = seconds(2);
 // A wrapper, such as sudo, passes on a signal that the supervisor has also sent to the worker. SignalQueue drops only
 // the repetitions of one sender.
 constexpr Duration kSignalEcho = seconds(1);
+// For the processes that a successful program leaves, such as those of `>(...)`. The wait ends early enough before the
+// task's timeout, so that it never turns a success into a failure.
+constexpr Duration kLeftoverTime = seconds(5);
+constexpr Duration kRoomBeforeTimeout = seconds(1);
+constexpr std::string_view kLeftoversKilled =
+    "processes that the command has left were killed, so its work may be incomplete; end the script with `wait`";
 
 // The exit codes of --no-retry-on. Error: Invalid.
 Result<std::set<int>> final_exit_codes(const Arguments& arguments) {
@@ -76,11 +83,14 @@ class TaskProgram {
                      .stop = task.stop_token(),
                      .remaining = [this] { return session_.remaining(); },
                      // The processes of a failed attempt would run beside the next attempt.
-                     .survivors = os::Survivors::DaemonsAfterSuccess});
+                     .survivors = os::Survivors::DaemonsAfterSuccess,
+                     .linger = kLeftoverTime,
+                     .linger_end = library::timeout_of(task) - kRoomBeforeTimeout});
     if (!job && job.error().code != Code::Exhausted) return give_up(task, job.error());
+    const std::string_view warning = job && job->killed_leftovers ? kLeftoversKilled : "";
     // Another attempt would write too much again.
     Result<std::string> outcome = job ? conclude(task, *std::move(job)) : fail_without_retry(job.error().message);
-    report(task, outcome ? "" : outcome.error().message);
+    report(task, outcome ? "" : outcome.error().message, warning);
     return outcome;
   }
 
@@ -117,14 +127,16 @@ class TaskProgram {
   }
 
   // Prints the line of an attempt. `error` is empty after a success.
-  void report(const TaskAttempt& task, const std::string& error) {
+  void report(const TaskAttempt& task, const std::string& error, std::string_view warning) {
     wire::JsonObject json;
     json.bytes("id", task.id()).field("attempt", task.attempt()).field("ok", error.empty());
     if (!error.empty()) json.bytes("error", error);
+    if (!warning.empty()) json.field("warning", warning);
     const std::string line = json_ ? json.line()
                                    : fmt::format("{}\t{}\t{}\n", one_line_of(task.id()), task.attempt(),
                                                  error.empty() ? "ok" : one_line_of(error));
     const std::lock_guard lock(output_);
+    if (!warning.empty() && !json_) print_error(fmt::format("witan: warning: {}: {}", one_line_of(task.id()), warning));
     if (print_now(line) == kDone) return;
     exit_code = kError;
     stop.request_stop();
