@@ -46,6 +46,46 @@ def test_a_task_waits_for_a_worker_that_has_its_function(client):
             assert [task.result(60) for task in tasks] == list(range(100))
 
 
+def test_a_function_completes_only_its_own_task(client):
+    queue = client.queue("/q")
+
+    @queue.task(name="invoice")
+    def invoice(depth):
+        if depth:
+            return invoice(depth - 1)
+        return queue.completion("sent").put("/invoice", "sent").commit()
+
+    helper = queue.task(name="helper")(lambda: queue.current_task().id)
+    checkout = queue.task(name="checkout", max_attempts=1)(lambda: invoice(0))
+    outer = queue.task(name="outer")(lambda: queue.completion(helper()).commit())
+    former_name = queue.task(invoice, name="former")
+    with queue.function_worker():
+        with pytest.raises(witan.TaskFailedError, match="invoice was called directly"):
+            checkout.submit().result(30)
+        assert client.get("/invoice") is None
+        assert outer.options(id="t").submit().result(30) == "t"
+        assert invoice.submit(2).result(30) == former_name.submit(0).result(30) == "sent"
+
+
+def test_a_coroutine_completes_only_its_own_task(own):
+    queue = own.queue("/q")
+
+    @queue.task(name="invoice")
+    async def invoice():
+        await queue.completion("sent").commit()
+
+    @queue.task(name="checkout", max_attempts=1)
+    async def checkout():
+        await asyncio.gather(invoice())
+
+    async def work():
+        async with queue.function_worker():
+            assert "called directly" in (await queue.wait(await checkout.submit(), 60)).error
+            assert await (await invoice.submit()).result(60) == "sent"
+
+    asyncio.run(work())
+
+
 def test_failures_that_a_retry_cannot_cure_take_one_attempt(client):
     tasks, plain = client.queue("/q"), client.queue("/plain")
     divide = tasks.task(name="divide", backoff=0)(lambda number: {1 / number})

@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from witan import errors
+from witan._direct_calls import called_by_worker
 from witan._function_calls import LONGEST_NAME, decode_call, encode_result
 from witan._handlers import result_of
 from witan._modes import Async, Blocking
@@ -68,7 +69,8 @@ class Functions:
             self.on_loop[caller] = task
         try:
             blocks_loop = isinstance(mode, Async) and not inspect.iscoroutinefunction(function)
-            return encode_result(await result_of(await _on_thread(task, call) if blocks_loop else call()))
+            with called_by_worker(function):
+                return encode_result(await result_of(await _on_thread(task, call) if blocks_loop else call()))
         except Exception as error:
             error.add_note(f"in attempt {task.attempt} of the task {task.id!r}, function {name}")
             raise

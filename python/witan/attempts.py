@@ -10,6 +10,7 @@ from typing import Any
 from witan import errors
 from witan._cancelling import CancelledAfter
 from witan._codec import Data, delay_of, text
+from witan._direct_calls import check_completion
 from witan._handlers import body_of, is_cancellation, log, result_of
 from witan._modes import Mode
 from witan.holdings import Holding
@@ -42,6 +43,7 @@ class Task(Holding[Mode]):
 
     def completion(self, result: Data = b"") -> Transaction[Mode]:
         """Returns a transaction that ends the task, so that its changes happen exactly once. It must be committed."""
+        check_completion(self.id)
         self._completes_itself = True
         return Transaction(self, self._inner.completion(result))
 

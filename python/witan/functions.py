@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Generic, ParamSpec, Protocol, Self, Typed
 
 from witan import errors
 from witan._codec import Duration, delay_of
+from witan._direct_calls import call_directly
 from witan._function_calls import Call, decode_result, encode_call, with_tags
 from witan._handlers import result_of
 from witan._modes import Mode
@@ -87,7 +88,8 @@ class TaskFunction(InMode[Mode], Generic[P, Returned, R, Mode]):
         self.name = name
 
     def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> Returned:
-        return self._function(*args, **kwargs)
+        result: Returned = call_directly(self.name, self._function, args, kwargs)
+        return result
 
     @operation
     async def submit(self, /, *args: P.args, **kwargs: P.kwargs) -> TaskResult[R, Mode]:

@@ -105,7 +105,7 @@ class TaskQueue(Handle[Mode]):
     def completion(self, result: object = None) -> Transaction[Mode]:
         """Within a function of task(): as Task.completion(). `result` replaces the value that the function returns.
 
-        A function that another task's function calls directly has no task of its own, and would end that other task.
+        Raises RefusedError in a function that another task's function calls directly, because it would end that task.
         """
         return self.current_task().completion(_function_calls.encode_result(result) or b"")
 
