@@ -164,7 +164,9 @@ struct PartitionRequest {
 
 // As a Handler of a messenger. The next transition of the replica waits until the handler has returned.
 using PartitionHandler = std::function<Result<std::string>(const PartitionRequest&, Role&)>;
-// As a TaskHandler. If the role ends, the task is given back without spending the attempt.
+// As a TaskHandler. The next transition of the replica asks the attempt's stop_token() to stop, and waits for the
+// handler, for 3 s or a tenth of the transition's timeout at most. The role is held meanwhile. If the handler then
+// fails, or if the role ends, the task is given back without spending the attempt.
 using PartitionTaskHandler = std::function<Result<std::string>(TaskAttempt&, Role&)>;
 
 // The id of a task that Participant::work() runs where the partition is: "p<partition>:<id>". Can also name a schedule.

@@ -87,6 +87,7 @@ class Keys {
   std::string controls() const { return join(paths::kControl); }
   // The name of a client::Queue, which appends the slash itself.
   std::string election() const { return join(paths::kControllers.substr(0, paths::kControllers.size() - 1)); }
+  std::string owners() const { return join(paths::kOwners); }
   std::string owners(PartitionId partition) const;
   std::string holders() const { return join(paths::kHolders); }
   std::string holders(PartitionId partition) const;

@@ -264,9 +264,25 @@ void Participant::announce_leaving() {
       .put(place_.key, encode(last), place_.lease);
   batcher_.add(std::move(write), Instant::never(), [this](const Result<client::Written>& written) {
     if (!written && is_lasting(written.error())) on_refusal(written.error());
+    record_leaving();
+  });
+}
+
+// The controller copies the mark too. But in a scale-in the controllers leave as well, so none may see the registration
+// before its end. One attempt suffices, because without the mark the participant only counts as crashed.
+void Participant::record_leaving() {
+  constexpr Duration kRecordTimeout = seconds(1);
+  Profile left = options_.profile;
+  left.leaving = true;
+  const std::string key = keys_.member(options_.id);
+  const client::TxnRequest request{
+      .compare = {client::Compare::value(key, client::CompareResult::Equal, encode(options_.profile))},
+      .success = {{client::PutRequest{.key = key, .value = encode(left)}}},
+      .use_reserve = true};
+  api_.txn(request, kRecordTimeout, guard_.wrap([this](const Result<client::TxnResponse>&) {
     stop_ = Stop::Announced;
     reconcile_.schedule();
-  });
+  }));
 }
 
 // The orders are deleted last, because the controller can write orders as long as the registration exists.

@@ -104,6 +104,8 @@ class Participant {
   void supersede();
   // Marks the registration, so that the controller hands the replicas over.
   void announce_leaving();
+  // Marks the member's key likewise, and then ends the announcement.
+  void record_leaving();
   // These three steps delete the registration, delete its orders, and register again unless the participant stops.
   void deregister();
   void delete_orders();

@@ -119,16 +119,20 @@ std::string ParticipantTable::reason_to_freeze(const Definition& definition) con
                      definition.max_absent_percent);
 }
 
-// No delay runs while the placement is frozen, and each begins again afterwards.
+// A freeze suspends the delays, and each begins again afterwards. An orderly leaver is no sign of a disaster, so only
+// maintenance suspends its delay. Otherwise a scale-in would cause a freeze that nothing ends.
 std::optional<Profile> ParticipantTable::wanted_record(Member& member, const Definition& definition, Instant now) {
+  if (member.record && member.record->leaving) member.left_in_order = true;
   if (member.live() != nullptr) member.left_in_order = member.live()->profile.leaving;
-  if (member.is_usable() || !frozen_.empty()) member.away_since.reset();
+  const bool is_suspended = member.left_in_order ? definition.maintenance : !frozen_.empty();
+  if (member.is_usable() || is_suspended) member.away_since.reset();
   if (member.profile() == nullptr || !member.heir.empty()) return {};
   Profile record = without_status_flags(*member.profile());
   if (member.is_usable()) return record;
   // A stored expiry stays in force, although a new controller begins the delay again.
   record.expired = member.record && member.record->expired;
-  if (!frozen_.empty()) return record;
+  record.leaving = member.left_in_order;
+  if (is_suspended) return record;
   if (!member.away_since) member.away_since = now;
   const Instant expiry = *member.away_since + definition.delay;
   // Only the record of a failed participant outlasts the expiry, so that the failure still counts for a freeze.
@@ -184,7 +188,7 @@ ParticipantTable::Review ParticipantTable::review(const Definition& definition, 
     if (member->counted != counted || member->seen != seen) review.fitness_changed = true;
     member->counted = counted;
     member->seen = seen;
-    if (counted) hosts.emplace_back(id, *record);
+    if (counted) hosts.emplace_back(id, without_status_flags(*record));
     // Each record has at most one write in flight.
     const bool is_stored = record ? record == member->record && !member->record_damaged : member->record_modified == 0;
     if (is_stored || member->writing) continue;

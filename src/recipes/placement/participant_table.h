@@ -7,7 +7,8 @@
 //   usable --stops, or is drained--> away --Definition::delay--> expired --kRemembered--> record deleted
 //
 // The planner keeps the assignments of a participant that is away, unless a drain evacuates it. During maintenance, or
-// while too many participants are absent, the placement is *frozen*: no participant expires, and no data moves.
+// while too many participants are absent, the placement is *frozen*: no participant expires, and no data moves. The
+// exception is a participant that has left in order, which also expires during a freeze by absences (core G9).
 #pragma once
 
 #include <cstddef>
@@ -68,11 +69,11 @@ struct Member {
   // ---- Set by ParticipantTable::review()
   bool counted = false;                      // the planner gives it replicas: it is usable, or away within the delay
   std::pair<Revision, Availability> seen{};  // at the last review, to detect a change
-  std::optional<Instant> away_since{};       // not usable since then; none while frozen
+  std::optional<Instant> away_since{};       // not usable since then; none while its delay is suspended
   std::optional<Instant> absent_since{};     // absent or leaving since then, also while frozen
   bool awaited = false;                      // has been absent or leaving for less than the delay
   std::string heir{};          // the id that has taken over the storage of this absent member, and so its partitions
-  bool left_in_order = false;  // its last registration announced a graceful stop
+  bool left_in_order = false;  // its last registration announced a graceful stop; stored as Profile::leaving
   bool writing = false;        // a write of the record was sent, and the watch has not shown a change yet
 
   // ---- Set by the Board, over all partitions

@@ -109,6 +109,34 @@ TEST_F(PlacementTest, LossOfMostParticipantsMovesNoDataUntilAnOperatorAgrees) {
   EXPECT_EQ(loads(), "a:10/5 b:10/5");
 }
 
+// Most participants have no replica, so they and their controllers end before a successor has read anything.
+TEST_F(PlacementTest, OrderlyScaleInEndsItsOwnFreeze) {
+  for (const bool at_once : {false, true}) {
+    const std::string leavers = at_once ? "zijklmno" : "abcdefgh";
+    const std::string last = at_once ? "p" : "z";
+    settle({.partitions = 2, .replicas = 2}, leavers.substr(at_once ? 1 : 0) + last);
+    for (const char id : leavers) {
+      at({id}).participant.stop();
+      if (!at_once) run();
+    }
+    run(seconds(45));
+    EXPECT_EQ(at(last).count("primary"), 2) << loads();
+  }
+}
+
+TEST_F(PlacementTest, MaintenanceKeepsTheReplicasOfAnOrderlyLeaver) {
+  Definition definition{.partitions = 4, .replicas = 1, .delay = seconds(1)};
+  settle(definition, "ab");
+  definition.maintenance = true;
+  define(definition);
+  at("b").participant.stop();
+  run(seconds(120));
+  start("b");
+  run();
+  EXPECT_EQ(loads(), "a:2/2 b:2/2");
+  EXPECT_TRUE(at("a").hops.empty());
+}
+
 TEST_F(PlacementTest, MaintenanceMovesOnlyPrimaries) {
   Definition definition{.partitions = 4, .replicas = 2, .delay = seconds(0)};
   settle(definition, "ab");

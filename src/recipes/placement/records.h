@@ -71,7 +71,7 @@ struct Profile {
   int64_t capacity = 0;  // 0: no limit
   std::vector<std::string> tags{};
   std::string storage{};
-  bool leaving = false;  // in a registration only
+  bool leaving = false;  // the participant stops in order, or has done so
   bool expired = false;  // in a member's key only: the delay has passed
   NamedAmounts capacities{};
   bool knows_extensions = false;  // in a registration only

@@ -341,7 +341,8 @@ void Replicas::start_hop(Replica& replica, Goal hop) {
                     .to = model_.name(hop.state),
                     .reason = hop.reason,
                     .role = slot != nullptr ? slot->role : replica.role,
-                    .ascent = std::move(ascent)});
+                    .ascent = std::move(ascent),
+                    .timeout = definition_.transition_timeout});
 }
 
 // Before its timeout, only a hop upwards is interrupted, because a replica that stops needs the hops downwards anyway.

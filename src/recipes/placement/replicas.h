@@ -63,6 +63,7 @@ struct Hop {
   Reason reason = Reason::Assigned;
   RoleGrant role;  // as witan::Transition::role(); may have ended
   std::optional<Ascent> ascent{};
+  Duration timeout{};
 };
 
 struct ReplicaHandlers {

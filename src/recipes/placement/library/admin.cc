@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "client/connection/listing.h"
 #include "client/library/access.h"
 #include "recipes/placement/library/conversions.h"
 #include "recipes/placement/library/data_status.h"
@@ -35,25 +36,52 @@ client::RequestOp put_key(std::string key, std::string value, client::LeaseId le
   return {client::PutRequest{.key = std::move(key), .value = std::move(value), .lease = lease}};
 }
 
+// The number of partitions that the remains of a placement without a definition show. 0 if they name no holder.
+Result<int64_t> partitions_of_remains(Engine& engine, const placement::Keys& keys) {
+  const auto highest_below = [&](const std::string& prefix) -> Result<int64_t> {
+    const client::Listing listing = TRY(engine.wait<client::Listing>([&](client::Api& api, Done<client::Listing> done) {
+      client::read_all(api, prefix, client::prefix_end(prefix), engine.timeout(), std::move(done));
+    }));
+    int64_t count = 0;
+    for (const client::KeyValue& one : listing.kvs) count = std::max<int64_t>(count, keys.parse(one.key).partition + 1);
+    return count;
+  };
+  const int64_t with_holders = TRY(highest_below(keys.holders()));
+  if (with_holders == 0) return 0;
+  return std::max(with_holders, TRY(highest_below(keys.owners())));
+}
+
 // Returns the stored definition.
+//
+// Holders outlast their definition if somebody has deleted that key alone. They are the only evidence of who has the
+// data, so the new definition continues with them.
 Result<placement::Definition> create_unless_exists(Engine& engine, const placement::Keys& keys,
                                                    const placement::Definition& definition) {
   // The read goes first, so that a program can start under a full quota, and without the right to write the definition.
   const Result<StoredDefinition> existing = read_definition(engine, keys);
   if (existing) return existing->definition;
   if (existing.error().code != Code::NotFound) return existing.error();
-  const client::TxnRequest request{
+  const int64_t remaining = TRY(partitions_of_remains(engine, keys));
+  const bool fits = remaining == 0 || remaining == definition.partitions;
+  client::TxnRequest request{
       .compare = {Compare::create_revision(keys.definition(), CompareResult::Equal, 0), none_below(keys.lives())},
-      .success = {erase_below(keys.controls()), put_key(keys.definition(), encode(definition))}};
-  if (TRY(run_placement_txn(engine, request)).succeeded) return definition;
-  const Result<StoredDefinition> stored = read_definition(engine, keys);
-  if (!stored && stored.error().code == Code::NotFound) {
-    return fail(Code::Refused,
-                fmt::format("participants of an earlier placement {} are still registered: try again when "
-                            "they have ended",
-                            keys.name()));
+      .success = {put_key(keys.definition(), encode(definition))}};
+  if (remaining == 0) {
+    request.compare.push_back(none_below(keys.holders()));
+    request.success.push_back(erase_below(keys.controls()));
   }
-  return TRY(stored).definition;
+  if (fits && TRY(run_placement_txn(engine, request)).succeeded) return definition;
+  // Another program may have created the placement meanwhile.
+  const Result<StoredDefinition> stored = read_definition(engine, keys);
+  if (stored || stored.error().code != Code::NotFound) return TRY(stored).definition;
+  if (!fits) {
+    return fail(Code::Refused, fmt::format("the definition of {} was deleted, but the holders of {} partitions remain: "
+                                           "create it with that number, or delete the placement first",
+                                           keys.name(), remaining));
+  }
+  return fail(Code::Refused, fmt::format("participants of an earlier placement {} are still registered: try again when "
+                                         "they have ended",
+                                         keys.name()));
 }
 
 // Describes a stored setting that differs from the wanted one and cannot change. Requires that there is such a setting.
@@ -186,14 +214,15 @@ Result<> Placement::prefer(int partition, const std::vector<std::string>& ids, b
 // The leased keys stay until their participants have gone offline, so that no slot is free while its primary acts.
 Result<> Placement::remove(bool force) const {
   const placement::Keys keys = TRY(placement_keys(name_));
+  // The holders count too, because they can outlast their definition.
+  const client::TxnRequest is_absent{
+      .compare = {client::Compare::create_revision(keys.definition(), client::CompareResult::Equal, 0),
+                  library::none_below(keys.holders())}};
+  if (TRY(run_placement_txn(*engine_, is_absent)).succeeded) return placement::no_such_placement(keys);
   client::TxnRequest request{
-      .compare = {client::Compare::create_revision(keys.definition(), client::CompareResult::Greater, 0)},
-      .success = {{client::DeleteRangeRequest{.key = keys.definition()}}, library::erase_below(keys.controls())},
-      .failure = {{client::RangeRequest{.key = keys.definition(), .keys_only = true}}}};
+      .success = {{client::DeleteRangeRequest{.key = keys.definition()}}, library::erase_below(keys.controls())}};
   if (!force) request.compare.push_back(library::none_below(keys.lives()));
-  const client::TxnResponse response = TRY(run_placement_txn(*engine_, request));
-  if (response.succeeded) return {};
-  if (response.range(0) == nullptr || response.range(0)->kvs.empty()) return placement::no_such_placement(keys);
+  if (TRY(run_placement_txn(*engine_, request)).succeeded) return {};
   return fail(Code::Refused,
               fmt::format("the placement {} has participants: stop them first, or force the deletion", keys.name()));
 }

@@ -147,6 +147,10 @@ class ParticipantRun {
     if (!state_.gate->wait_until_empty(transition.partition(), transition.stop_token(), on_delay)) {
       return fail(Code::Timeout, "requests of the replica were still running");
     }
+    // After a loss, the tasks can commit nothing, and the handler must learn of the loss at once.
+    constexpr Duration kTaskStopTime = seconds(3);  // well below the default of ParticipantOptions::hand_over
+    const bool is_lost = hop.reason == placement::Reason::Lost;
+    state_.tasks->stop(transition.partition(), is_lost ? Duration::zero() : std::min(kTaskStopTime, hop.timeout / 10));
     // During exit(), the objects that the handler uses may be destroyed already.
     if (auto refused = session().engine().refusal()) return *std::move(refused);
     Result<> outcome;

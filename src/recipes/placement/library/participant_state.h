@@ -11,6 +11,7 @@
 #include "client/library/session_state.h"
 #include "recipes/placement/library/conversions.h"
 #include "recipes/placement/library/gate.h"
+#include "recipes/placement/library/partition_tasks.h"
 #include "recipes/placement/replicas.h"
 #include "witan/data_versions.h"
 #include "witan/participant.h"
@@ -47,6 +48,7 @@ class ParticipantState {
   const Result<placement::Keys> keys;
   const ParticipantOptions options;
   const std::shared_ptr<PartitionGate> gate = std::make_shared<PartitionGate>();
+  const std::shared_ptr<PartitionTasks> tasks = std::make_shared<PartitionTasks>();
   const std::shared_ptr<std::atomic<bool>> runs = std::make_shared<std::atomic<bool>>(false);
   std::function<void()> on_start;  // may be empty
   DataVersionReader read_version;  // likewise

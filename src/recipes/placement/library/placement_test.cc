@@ -401,6 +401,55 @@ TEST_F(LibraryPlacementTest, TasksRunAtThePrimaryAndFollowAHandOver) {
   EXPECT_EQ(queue.wait("p0:long", 60s)->result, "b primary");
 }
 
+TEST_F(LibraryPlacementTest, HandOverAsksATaskToStopWhileItsRoleStillCommits) {
+  ASSERT_TRUE(placement.create({.partitions = 1, .replicas = 2}));
+  std::atomic<int> running = 0;
+  std::promise<int> running_at_transition;
+  const Node& a = join({.id = "a"}, [&](Transition& step) {
+    if (step.from() == "primary") running_at_transition.set_value(running);
+    return Result<>();
+  });
+  settled(1);
+  join({.id = "b"});
+  settled(2);
+  const TaskQueue queue(client, "/q");
+  std::promise<void> release;
+  const auto handler = [&](TaskAttempt& task, Role& role) -> Result<std::string> {
+    ++running;
+    if (task.data() == "deaf") return release.get_future().wait(), "late";
+    wait_for_stop(task.stop_token());
+    EXPECT_TRUE(role.transaction().put("/last", "write").commit());
+    --running;
+    throw std::runtime_error("stopped");
+  };
+  const std::jthread worker([&](const std::stop_token& stop) { a.me.work(queue, stop, handler, {.capacity = 2}); });
+  queue.submit({.id = "p0:polite", .max_attempts = 1});
+  queue.submit({.id = "p0:deaf", .data = "deaf"});
+  status_when([&](const PlacementStatus&) { return running == 2; });
+  EXPECT_EQ(placement.drain("a", 60s), Result<>());
+  release.set_value();
+  EXPECT_EQ(running_at_transition.get_future().get(), 1);
+  EXPECT_TRUE(client.get("/last"));
+  EXPECT_NE(queue.get("p0:polite")->state, TaskState::Failed);
+}
+
+TEST_F(LibraryPlacementTest, CreationKeepsTheHoldersOfADeletedDefinition) {
+  ASSERT_TRUE(placement.create({.partitions = 2}));
+  join({.id = "a"});
+  settled(1);
+  nodes.clear();
+  const auto holders = [&] { return placement.data_status()->partitions.at(1).data.holders.size(); };
+  ASSERT_TRUE(client.erase("/p/view/definition"));
+  EXPECT_THAT(placement.create({.partitions = 3}).error().message, HasSubstr("the holders of 2 partitions remain"));
+  ASSERT_TRUE(placement.create({.partitions = 2}));
+  EXPECT_EQ(holders(), 1);
+  ASSERT_TRUE(client.erase("/p/view/definition"));
+  EXPECT_TRUE(placement.remove());
+  EXPECT_EQ(placement.remove().error().code, Code::NotFound);
+  ASSERT_TRUE(placement.create({.partitions = 3}));
+  EXPECT_EQ(holders(), 0);
+}
+
 TEST(LibraryPlanner, PlansWithIdsAndRejectsWrongRequests) {
   PlanRequest request{.spec = {.partitions = 2, .replicas = 2},
                       .participants = {{.id = "b"}, {.id = "a"}},

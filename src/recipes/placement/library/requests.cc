@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "client/library/access.h"
+#include "client/library/user_code.h"
 #include "recipes/placement/library/participant_state.h"
 #include "recipes/placement/library/route_table.h"
 #include "recipes/placement/routed_call.h"
@@ -39,22 +41,25 @@ std::optional<size_t> select_partition_worker(RouteTable& table, const TaskInfo&
   return best;
 }
 
-// A task does not delay the next transition, because a task can run for hours.
-Result<std::string> run_partition_task(PartitionGate& gate, int partitions, TaskAttempt& task,
+Result<std::string> run_partition_task(const ParticipantState& state, int partitions, TaskAttempt& task,
                                        const PartitionTaskHandler& handler) {
   const std::optional<int> partition = partition_of_task(task.id());
   if (!partition || *partition >= partitions) {
     return fail(Code::Invalid,
                 fmt::format("the id names no partition: it must begin with p0: to p{}:", partitions - 1));
   }
-  Result<PartitionGate::Admission> admitted = gate.admit(*partition, "", kTaskPatience);
+  Result<PartitionGate::Admission> admitted = state.gate->admit(*partition, "", kTaskPatience);
   if (!admitted) return task.release(), admitted.error();
-  gate.leave(*partition, admitted->request);
+  // The task enters the list before it leaves the gate, so that a transition finds it in one of the two.
+  const PartitionTasks::Running running(*state.tasks, *partition, Access::state(task));
+  state.gate->leave(*partition, admitted->request);
   Role role = ParticipantState::role(admitted->holding, *partition, admitted->state);
   const std::stop_callback give_back(role.stop_token(), [&task] { task.release(); });
-  Result<std::string> result = handler(task, role);
+  Result<std::string> result;
+  if (const auto thrown = exception_of([&] { result = handler(task, role); }))
+    result = fail(Code::Unknown, "the handler threw: " + *thrown);
   // The stop callback can come later than the failure of a fenced write.
-  if (!result && admitted->holding->remaining() == Duration::zero()) task.release();
+  if (!result && (running.was_asked() || admitted->holding->remaining() == Duration::zero())) task.release();
   return result;
 }
 
@@ -112,8 +117,7 @@ Result<> Participant::work(const TaskQueue& queue, const std::stop_token& stop, 
     return library::select_partition_worker(*table, task, workers);
   };
   return queue.work(
-      stop, [&](TaskAttempt& task) { return library::run_partition_task(*state->gate, count, task, handler); },
-      options);
+      stop, [&](TaskAttempt& task) { return library::run_partition_task(*state, count, task, handler); }, options);
 }
 
 }  // namespace witan

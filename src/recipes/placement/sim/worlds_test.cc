@@ -42,11 +42,11 @@ TEST(PlacementWorlds, ADiskFromAnOlderCopyCostsNoAcknowledgedWrite) {
 }
 
 TEST(PlacementWorlds, ALateHolderWithNewerDataStopsItsPartition) {
-  run_worlds({254, 512}, "path: placement stopped for newer data");
+  run_worlds({35, 289, 476}, "path: placement stopped for newer data");
 }
 
 TEST(PlacementWorlds, APrimaryWhoseDiskWentBackOverwritesNoReplica) {
-  run_worlds({512}, "path: placement stopped for an old disk");
+  run_worlds({35, 289}, "path: placement stopped for an old disk");
 }
 
 TEST(PlacementWorlds, APlacementSettlesAfterChangesOfWeights) { run_worlds({319}, "placement: weights changed"); }

@@ -10,6 +10,7 @@
 #include "client/library/session_state.h"
 #include "recipes/tasks/keys.h"
 #include "recipes/tasks/producer.h"
+#include "witan/tasks.h"
 
 namespace witan::library {
 
@@ -35,6 +36,9 @@ class TaskQueueState {
   OnLoop<tasks::Producer> producer;
   WorkSettings work;  // set before the state is shared
 };
+
+// The time of boot_now() at which the attempt times out.
+Instant timeout_of(const TaskAttempt& attempt);
 
 using SharedTaskQueue = std::shared_ptr<TaskQueueState>;
 

@@ -36,6 +36,7 @@ struct TaskRun {
   static TaskAttempt attempt(std::shared_ptr<HoldingState> holding, std::shared_ptr<TaskRun> run) {
     return {std::move(holding), std::move(run)};
   }
+  static const TaskRun& of(const TaskAttempt& attempt) { return *attempt.run_; }
 
   const tasks::Worker::RunId id;
   const tasks::Keys keys;
@@ -46,6 +47,11 @@ struct TaskRun {
   std::atomic<bool> completes_itself = false;                // the handler has called completion()
   std::atomic<milliseconds> retry_pause = milliseconds(-1);  // negative: the backoff applies
 };
+
+Instant timeout_of(const TaskAttempt& attempt) {
+  const TaskRun& run = TaskRun::of(attempt);
+  return run.start + run.claim.record.policy.timeout;
+}
 
 namespace {
 
