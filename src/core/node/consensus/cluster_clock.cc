@@ -37,23 +37,26 @@ ClusterClock::ClusterClock(MemberId self, WallTime newest, Instant now, Logger l
 
 // ---- Readings -----------------------------------------------------------------------------------
 
+void ClusterClock::Reading::add(int64_t distance, Instant now) {
+  if (!std::exchange(known, true)) {
+    distance_ms = former_ms = distance;
+    window = now;
+  } else if (now - window < kWindow) {
+    distance_ms = std::max(distance_ms, distance);
+  } else {
+    former_ms = std::exchange(distance_ms, distance);
+    window = now;
+  }
+}
+
 void ClusterClock::heard(MemberId member, WallTime clock, Instant now, WallTime own) {
   const auto found = readings_.find(member);
   if (found == readings_.end()) return;
   Reading& reading = found->second;
   reading.heard = now;
   if (clock.ms <= 0) return;  // older versions do not send their clock
-  const int64_t distance = clock.ms - to_ms(now);
-  if (!std::exchange(reading.known, true)) {
-    reading.distance_ms = reading.former_ms = distance;
-    reading.window = now;
-  } else if (now - reading.window < kWindow) {
-    reading.distance_ms = std::max(reading.distance_ms, distance);
-  } else {
-    warn_of_difference(member, reading, now, own);
-    reading.former_ms = std::exchange(reading.distance_ms, distance);
-    reading.window = now;
-  }
+  if (reading.known && now - reading.window >= kWindow) warn_of_difference(member, reading, now, own);
+  reading.add(clock.ms - to_ms(now), now);
 }
 
 void ClusterClock::set_members(const raft::Configuration& configuration) {
@@ -63,16 +66,17 @@ void ClusterClock::set_members(const raft::Configuration& configuration) {
   }
 }
 
-void ClusterClock::heard_error(MemberId leader, int64_t error_ms) {
-  constexpr int64_t kLargestErrorMs = int64_t{1} << 50;  // keeps the sums from overflowing
-  const auto found = readings_.find(leader);
-  if (found == readings_.end() || !found->second.known) return;
-  reported_ms_ = found->second.best_ms() + std::clamp(error_ms, -kLargestErrorMs, kLargestErrorMs);
+int64_t ClusterClock::own_error_ms(Instant now, WallTime own) const { return agreed(now, own, &reported_).ms - own.ms; }
+
+void ClusterClock::heard_error(WallTime clock, int64_t error_ms, Instant now) {
+  constexpr int64_t kLargestMs = int64_t{1} << 50;  // keeps the sums from overflowing
+  if (clock.ms <= 0 || clock.ms > kLargestMs) return;
+  reported_.add(clock.ms + std::clamp(error_ms, -kLargestMs, kLargestMs) - to_ms(now), now);
 }
 
 int64_t ClusterClock::reported_error_ms(Instant now, WallTime own) const {
   constexpr int64_t kLongestDelayMs = 5000;
-  const int64_t error_ms = reported_ms_ ? *reported_ms_ + to_ms(now) - own.ms : 0;
+  const int64_t error_ms = reported_.known ? reported_.best_ms() + to_ms(now) - own.ms : 0;
   return std::abs(error_ms) > kLongestDelayMs ? error_ms : 0;
 }
 
@@ -87,11 +91,12 @@ void ClusterClock::applied(WallTime stamp, Instant now) {
 // Returns this member's clock, limited to the tolerance around the latest time that a majority of the known clocks has
 // reached. An elected leader knows the clocks of a majority, because votes contain them. If there are two clocks, the
 // earlier one is used, because a timeout may fire late but must not fire early.
-WallTime ClusterClock::agreed(Instant now, WallTime own) const {
+WallTime ClusterClock::agreed(Instant now, WallTime own, const Reading* stand_in) const {
   if (planted(Bug::StampWithOwnClock)) return own;
   std::vector<int64_t> clocks{own.ms - to_ms(now)};
   for (const auto& [member, reading] : readings_) {
-    if (reading.votes && reading.known) clocks.push_back(reading.best_ms());
+    const Reading& counted = reading.known || stand_in == nullptr ? reading : *stand_in;
+    if (reading.votes && counted.known) clocks.push_back(counted.best_ms());
   }
   const auto middle = clocks.begin() + static_cast<ptrdiff_t>(clocks.size() / 2);
   std::ranges::nth_element(clocks, middle, std::greater());

@@ -8,7 +8,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
-#include <optional>
 
 #include "core/node/client.h"
 #include "core/raft/types.h"
@@ -38,10 +37,12 @@ class ClusterClock {
   WallTime time(Instant now, WallTime own) const;
   // How far that time is ahead of the clocks, which have been set back. Only a leader knows enough clocks.
   int64_t stamps_ahead_ms(Instant now, WallTime own) const { return time(now, own).ms - agreed(now, own).ms; }
-  // On a leader: by how much the clocks of a majority are ahead of this member's.
-  int64_t own_error_ms(Instant now, WallTime own) const { return agreed(now, own).ms - own.ms; }
-  // A follower hears only its leader, which therefore reports its own_error_ms(). Call after heard().
-  void heard_error(MemberId leader, int64_t error_ms);
+  // On a leader: by how much the clocks of a majority are ahead of this member's. A new leader may know only two
+  // clocks, and cannot tell which is wrong. So the last report of a leader stands in for the voters not yet heard.
+  int64_t own_error_ms(Instant now, WallTime own) const;
+  // A follower hears only its leader, which therefore reports its own_error_ms(). Both values must come from one
+  // message: an earlier reading of that clock may be from before a step, to which the error does not apply.
+  void heard_error(WallTime clock, int64_t error_ms, Instant now);
   // On any other member: the same, by the last report of a leader. 0 without a report, and for a small error, which
   // the delays of messages may have caused.
   int64_t reported_error_ms(Instant now, WallTime own) const;
@@ -59,11 +60,13 @@ class ClusterClock {
     Instant heard;            // time of the last message
     Instant warned;           // time of the last warning about this clock; 0: none
 
+    void add(int64_t distance, Instant now);
     int64_t best_ms() const { return std::max(distance_ms, former_ms); }
   };
 
-  // The time according to the clocks alone, without regard to earlier stamps.
-  WallTime agreed(Instant now, WallTime own) const;
+  // The time according to the clocks alone, without regard to earlier stamps. If `stand_in` is known, it counts for
+  // each voter whose clock is not.
+  WallTime agreed(Instant now, WallTime own, const Reading* stand_in = nullptr) const;
   void warn_of_difference(MemberId member, Reading& reading, Instant now, WallTime own) const;
   void warn_of_stamps(WallTime next, Instant now, WallTime own);
 
@@ -72,7 +75,7 @@ class ClusterClock {
   std::map<MemberId, Reading> readings_;  // of all other members
   WallTime newest_;                       // the largest stamp that was returned or applied
   Instant newest_at_;                     // when newest_ was set
-  std::optional<int64_t> reported_ms_;    // the time of the majority, as the distance of a Reading
+  Reading reported_;                      // the time of the majority, according to leaders
   Instant warned_of_own_;
   Instant warned_of_newest_;
 };

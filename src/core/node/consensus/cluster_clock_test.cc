@@ -75,6 +75,28 @@ TEST(ClusterClock, EarlierOfTwoClocksIsUsed) {
   EXPECT_EQ(behind.stamp(), 0);
 }
 
+TEST(ClusterClock, NewLeaderKeepsTheReportedTimeUntilItHearsTheOtherVoters) {
+  Bench one;
+  one.clock.set_members(members({1, 2, 3}));
+  one.skew = -kHour;
+  one.hear(2, 0);
+  one.clock.heard_error(WallTime{kNoon + one.ms}, 0, one.now());
+  EXPECT_EQ(one.clock.own_error_ms(one.now(), one.own()), kHour - 1000);
+  one.hear(3, -kHour);
+  EXPECT_EQ(one.clock.own_error_ms(one.now(), one.own()), 0);
+}
+
+TEST(ClusterClock, ErrorOfALeaderIsNotAddedToItsClockFromBeforeAStep) {
+  Bench one;
+  one.hear(2, 0);
+  one.ms += 60'000;
+  one.hear(2, -kHour);
+  one.clock.heard_error(WallTime{kNoon + one.ms - kHour}, kHour, one.now());
+  EXPECT_EQ(one.clock.reported_error_ms(one.now(), one.own()), 0);
+  one.skew = kYear;
+  EXPECT_EQ(one.clock.reported_error_ms(one.now(), one.own()), -kYear);
+}
+
 TEST(ClusterClock, IgnoresLearnersAndRemovedMembers) {
   Bench one;
   one.skew = kHour;

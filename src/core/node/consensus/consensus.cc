@@ -290,7 +290,7 @@ void Consensus::on_message(raft::Envelope envelope) {
     return state_.post(&StatePort::fatal, std::move(checked.error()));
   }
   clock_.heard(envelope.from, envelope.clock, loop_.now(), loop_.wall());
-  if (envelope.report.knows_clocks) clock_.heard_error(envelope.from, envelope.report.clock_error_ms);
+  if (envelope.report.knows_clocks) clock_.heard_error(envelope.clock, envelope.report.clock_error_ms, loop_.now());
   const raft::Levels levels = MemberLevels::of_sender(envelope);
   levels_.heard(envelope.from, levels.limit, loop_.now());
   // Posted before the entries that this message commits, so that they are applied as the sender applies them.
