@@ -457,10 +457,11 @@ def test_maintenance_moves_primaries_but_no_data(db):
 
 
 def test_loss_of_most_participants_freezes_until_it_is_accepted(db):
-    members = db.form("--partitions 6 --delay 1h", flags="--hand-over 0s")
+    members = db.form("--partitions 6 --delay 1h", flags="--ttl 2s")
     db("set", "--maintenance on")
     for name in "ab":
-        assert members[name].interrupt(LIMIT_S) == 0
+        members[name].process.kill()
+    db.until(lambda status: sum(each["live"] for each in status["participants"]) == 1)
     db("set", "--maintenance off --delay 0s")
     status = db.until(lambda status: status["settled"] and status["controller"] == "c")
     assert status["frozen"] and len(replicas(status)) == 2
