@@ -36,6 +36,7 @@ constexpr Duration kLongestRevisionRead = seconds(5);
 // The interval at which flush() looks for open writes; about the time of one write to a fast disk.
 constexpr Duration kFlushPoll = milliseconds(1);
 
+constexpr std::string_view kKeepAlivePath = "/etcdserverpb.Lease/LeaseKeepAlive";
 constexpr std::string_view kRevokePath = "/etcdserverpb.Lease/LeaseRevoke";
 constexpr std::string_view kTxnPath = "/etcdserverpb.KV/Txn";
 
@@ -156,7 +157,7 @@ void Api::grant(const LeaseGrantRequest& request, Duration timeout, Done<LeaseGr
 }
 // A stream with one message on each side is a unary call.
 void Api::keep_alive(const LeaseKeepAliveRequest& request, Duration timeout, Done<LeaseKeepAliveResponse> done) {
-  start("/etcdserverpb.Lease/LeaseKeepAlive", request, Kind::Once, timeout, std::move(done));
+  start(kKeepAlivePath, request, Kind::Once, timeout, std::move(done));
 }
 void Api::revoke(const LeaseRevokeRequest& request, Duration timeout, Done<LeaseRevokeResponse> done) {
   ++revoking_;
@@ -398,9 +399,10 @@ void Api::on_error(Call call, Error error) {
   troubles_.on_outage(error);
   // The connection exists, but the member has no leader or does not answer in time. If the member has executed other
   // requests meanwhile, the connection stays, because retries of all its calls would add load to a slow member.
-  // It also stays for a read whose answer waits behind other data.
+  // It also stays for an answer that waits behind other data, because a new connection would begin that data again.
+  // Only a renewal is worth this loss: on a new connection, it precedes the data and saves its lease.
   const bool is_behind_data =
-      call.kind == Kind::Repeatable && !unavailable && channel_.is_receiving_since(call.received_bytes);
+      call.path != kKeepAlivePath && !unavailable && channel_.is_receiving_since(call.received_bytes);
   if (channel_.connected() && served_ <= call.sent && !is_behind_data) change_member();
   const bool repeatable = call.kind == Kind::Repeatable ||
                           (call.kind == Kind::Write && (unavailable || planted(Bug::UnknownWriteRepeated)));
