@@ -15,8 +15,8 @@
 //
 // Threads. All functions may be called from any thread, also several at once on one object. Only destruction, move and
 // assignment of an object need exclusive access. Callbacks run one after another on a thread of the client. They may
-// block and may call the library, but later callbacks wait for them. They must not throw, unless the comment of a
-// callback says what an exception does.
+// block and may call the library, but later callbacks wait for them. An exception of a handler fails its work,
+// and that of a callback is printed; docs/reference/callbacks.md has all rules.
 //
 // Lifetime. Objects are handles that keep alive what they need, so they can be destroyed in any order. What a
 // destructor starts, such as the release of a lock, goes on in the background. The objects that a callback owns are

@@ -51,7 +51,8 @@ class WITAN_API Election {
 
   // Campaigns and calls `lead` on this thread, again and again, until `stop` is requested. `lead` should return soon
   // after its stop_token() was asked to stop, which happens when the leadership is lost or `stop` is requested. The
-  // leadership ends when `lead` returns. Returns an error only if a new campaign would fail in the same way.
+  // leadership ends when `lead` returns. If `lead` keeps returning at once, the campaigns slow down to one a second.
+  // Returns an error only if a new campaign would fail in the same way.
   Result<> run(std::string value, std::stop_token stop, const std::function<void(Leadership&)>& lead) const;
 
   // Calls `on_change` with the present leader, and then with every later leader and value. The error NotFound says that

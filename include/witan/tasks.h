@@ -99,7 +99,7 @@ struct TaskInfo {
   int max_attempts = 0;
   std::chrono::system_clock::time_point not_before;  // the end of the delay or of the backoff; zero without one
   std::string worker;                                // the name of the last worker
-  std::string error;                                 // of the last attempt that failed
+  std::string error;                                 // of the last attempt that failed, or a warning of `task work`
   std::string data;                                  // empty in list() and for a TaskRule
   std::string result;                                // likewise
 };
@@ -140,6 +140,8 @@ class WITAN_API TaskAttempt : public Holding {
   const std::string& data() const;
   int attempt() const;     // from 1, in each generation
   int generation() const;  // from 1
+  // The time until the attempt times out; zero afterwards.
+  std::chrono::nanoseconds time_left() const;
 
   // A transaction that ends the task as done, and commits only while this attempt is held. Changes that the handler
   // adds therefore happen exactly once for the task. After this call, only such a commit completes the task: without
@@ -271,6 +273,9 @@ class WITAN_API TaskQueue {
   // `on_hang` on the thread of work(). `on_hang` should end the process, because work() still waits for all handlers.
   // The argument is the result of work(), which is Timeout if the worker has left without a stop or another error.
   [[nodiscard]] TaskQueue with_hang_handler(std::function<void(const Result<>&)> on_hang) const;
+  // Returns the same queue, in which only the timeout makes a handler hang. So a stop waits for each handler until 5 s
+  // after its timeout, although the grace has ended.
+  [[nodiscard]] TaskQueue with_patient_stop() const;
 
  private:
   std::shared_ptr<library::TaskQueueState> state_;

@@ -7,6 +7,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "witan/export.h"
 
@@ -18,6 +19,10 @@ class ServerProcess;
 
 namespace testing {
 
+struct ServerOptions {
+  bool secured = false;  // TLS and access control, as after `witan init`; clients connect with a context
+};
+
 // All functions may be called from any thread.
 class WITAN_API Server {
  public:
@@ -26,6 +31,7 @@ class WITAN_API Server {
   // `witan` that was installed with this library. Throws std::runtime_error, with the end of the server's log, if the
   // server does not start.
   Server();
+  explicit Server(const ServerOptions& options);
   // Kills the server and deletes its directory. If the server has ended by itself, prints the end of its log to stderr.
   ~Server();
   Server(const Server&) = delete;
@@ -33,6 +39,13 @@ class WITAN_API Server {
 
   // The address for Client. It stays the same after restart().
   std::string endpoint() const;
+
+  // The next two functions return the path of a context, for connect_with_context(). They throw std::runtime_error
+  // unless the server is secured.
+  std::string admin_context() const;
+  // Runs `witan grant NAME FLAGS`, such as grant("shop", {"--write", "/shop/"}). A further call adds rights, or renews
+  // or revokes the grant. Also throws if the command fails.
+  std::string grant(const std::string& name, const std::vector<std::string>& flags) const;
 
   // Ends the process without any preparation, as a crash does. Connections are closed, and new ones are refused.
   void kill();

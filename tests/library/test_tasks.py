@@ -125,6 +125,15 @@ def test_task_of_a_killed_worker_returns(queue):
     assert queue.tasks()["a"]["error"] == "the worker first died or lost its session"
 
 
+def test_task_whose_processes_were_killed_has_a_warning(queue):
+    queue("submit", "0.2", "--id", "brief")
+    queue("submit", "600", "--id", "endless")
+    queue.work('seconds=$(cat); sleep "$seconds" > /dev/null 2>&1 &')
+    queue("wait")
+    tasks = queue.tasks()
+    assert not tasks["brief"].get("error") and tasks["endless"]["error"].startswith("warning: processes")
+
+
 def test_schedule_ticks_and_retention_deletes_all_keys(queue):
     queue("schedule", "often", "tock", "--every", "1s", "--retention", "1s")
     queue("schedule", "rare", "--cron", "0 0 29 2 *")

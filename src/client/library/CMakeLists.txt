@@ -3,11 +3,14 @@ witan_module(
   SOURCES cache.cc client.cc client_config.cc counter.cc election.cc engine.cc engines.cc group.cc
           holding.cc lease_stops.cc mutex.cc registry.cc session.cc testing.cc transaction.cc troubles.cc
           context_options.cc context.cc endings.cc keys.cc instance_cache.cc policy_follower.cc
+          sample_holding.cc test_credentials.cc witan_program.cc
   HEADERS access.h boot_clock.h client_config.h engine.h engines.h holding_state.h lease_stops.h session_state.h
           signals_blocked.h transaction_state.h user_code.h watch_state.h context_options.h
           change_subscription.h entries.h view_waits.h detached_threads.h instance_cache.h policy_follower.h
-          resumption_of.h
+          resumption_of.h term_pace.h sample_holding.h test_credentials.h witan_program.h
+          testing/callback_stage.h
   TESTS cache_test.cc client_config_test.cc counter_test.cc library_test.cc registry_test.cc callback_forms_test.cc
+        callback_contract_test.cc callback_rows_test.cc samples_test.cc
   DEPS foundation/base foundation/env services/registry client/connection foundation/os
   LIBS Threads::Threads
   PARTS synchronization
@@ -21,7 +24,8 @@ if(TARGET client_library_test)
   if(WITAN_SANITIZE)
     set(server "${PROJECT_SOURCE_DIR}/build/release/witan")
   endif()
-  target_compile_definitions(client_library_test PRIVATE WITAN_BUILT_BIN="${server}")
+  target_compile_definitions(client_library_test PRIVATE WITAN_BUILT_BIN="${server}"
+                                                         WITAN_HEADERS="${PROJECT_SOURCE_DIR}/include/witan")
   if(WITAN_SANITIZE STREQUAL "thread")
     target_compile_definitions(client_library_test PRIVATE WITAN_TSAN)
   endif()

@@ -23,6 +23,7 @@ struct Access {
   static Held holding(std::shared_ptr<HoldingState> state) {
     return Held(std::move(state));
   }
+  static Transaction transaction(std::unique_ptr<TransactionState> state);
   static Watch watch(std::shared_ptr<WatchState> state) { return Watch(std::move(state)); }
 };
 

@@ -119,7 +119,7 @@ class CacheFollower {
       Changes changes{.changes = {}, .revision = revision};
       for (const client::TableChange& change : take())
         changes.changes.push_back({entry_of(change.item), change.deleted});
-      (*on_changes)(changes);
+      run_callback(*on_changes, changes);
       engine.post([done = std::move(done)](client::Api&) mutable { done(); });
     });
   }
@@ -245,7 +245,7 @@ Watch Cache::on_revision(Revision revision, Callback<void> done) const {
   const auto cancelled = std::make_shared<std::atomic<bool>>(false);
   auto deliver = [&engine, cancelled, callback = engine.adopt(std::move(done))](const Result<>& result) {
     engine.call_back([cancelled, callback, result] {
-      if (!*cancelled) (*callback)(result);
+      if (!*cancelled) library::run_callback(*callback, result);
     });
   };
   auto subscribe = [state = state_, revision, deliver = std::move(deliver)](client::Api&) {

@@ -68,7 +68,7 @@ class ChangeSubscription final : public Subscription {
                        changes = std::move(changes),
                        delivered = guard_.wrap([this, size] { on_delivered(size); })]() mutable {
       if (*cancelled) return;
-      (*on_changes)(std::move(changes));
+      run_callback(*on_changes, std::move(changes));
       engine.post([delivered = std::move(delivered)](client::Api&) mutable { delivered(); });
     });
   }

@@ -9,6 +9,7 @@
 #include "client/library/holding_state.h"
 #include "client/library/session_state.h"
 #include "client/library/synchronization/waiting.h"
+#include "client/library/term_pace.h"
 #include "client/library/watch_state.h"
 
 namespace witan {
@@ -32,7 +33,7 @@ class LeaderSubscription final : public Subscription {
   }
   void deliver(Result<Leader> leader) {
     engine_.call_back([cancelled = cancelled_, on_change = on_change_, leader = std::move(leader)]() mutable {
-      if (!*cancelled) (*on_change)(std::move(leader));
+      if (!*cancelled) run_callback(*on_change, std::move(leader));
     });
   }
 
@@ -74,13 +75,14 @@ void Election::campaign(std::string value, const Wait& wait, Callback<Leadership
 }
 
 Result<> Election::run(std::string value, std::stop_token stop, const std::function<void(Leadership&)>& lead) const {
-  for (client::Life life = client::Life::Starting; !stop.stop_requested(); life = client::Life::Running) {
+  library::TermPace pace;
+  for (client::Life life = client::Life::Starting; pace.await_turn(stop); life = client::Life::Running) {
     Result<client::Place> place = library::await(*session_, stop, library::first_place_wait(name_, value, life));
     if (!place && stop.stop_requested()) break;
     if (!place) return std::move(place).error();
     Leadership leadership(library::HoldingState::make(session_, *place, client::Election::token(*place)));
     const std::stop_callback stopped(stop, [held = leadership.state_] { held->stop.request_stop(); });
-    lead(leadership);
+    pace.time([&] { lead(leadership); });
   }
   return {};
 }

@@ -64,7 +64,7 @@ Watch Session::watch_losses(std::function<void()> on_loss) const {
   const auto cancelled = std::make_shared<std::atomic<bool>>(false);
   auto deliver = [&engine, cancelled, callback = engine.adopt(std::move(on_loss))] {
     engine.call_back([cancelled, callback] {
-      if (!*cancelled) (*callback)();
+      if (!*cancelled) library::run_callback(*callback);
     });
   };
   auto subscribe = [state = state_, deliver = std::move(deliver)](client::Api&) {

@@ -21,6 +21,7 @@
 #include "client/library/boot_clock.h"
 #include "client/library/client_config.h"
 #include "client/library/lease_stops.h"
+#include "client/library/user_code.h"
 #include "foundation/base/function.h"
 #include "foundation/base/result.h"
 #include "foundation/base/time.h"
@@ -75,7 +76,7 @@ class Engine {
 
   // Runs `task` on the loop, in the order of the calls. Drops the task if the client could not be started.
   void post(Function<void(client::Api&)> task);
-  // Runs `task` on the callback thread, after all earlier callbacks.
+  // Runs `task` on the callback thread, after all earlier callbacks. `task` calls the user by run_callback().
   // Without that thread, the task runs inside this call.
   void call_back(Task task) { callbacks_ != nullptr ? callbacks_->loop().post(std::move(task)) : task(); }
   bool is_in_callback() const { return callbacks_ != nullptr && callbacks_->id() == std::this_thread::get_id(); }
@@ -104,8 +105,9 @@ class Engine {
   void begin(Call<T> call, std::function<void(Result<T>)> callback) {
     if (refuse(callback)) return;
     start_call<T>(std::move(call), [this, callback = std::move(callback)](Result<T> result) mutable {
-      call_back(
-          [callback = std::move(callback), result = std::move(result)]() mutable { callback(std::move(result)); });
+      call_back([callback = std::move(callback), result = std::move(result)]() mutable {
+        run_callback(callback, std::move(result));
+      });
     });
   }
   // Passes the error of refusal() to `callback`; returns false if there is no error. In a forked child the callback
@@ -115,9 +117,9 @@ class Engine {
     auto refused = refusal();
     if (!refused) return false;
     if (forked()) {
-      callback(*std::move(refused));
+      run_callback(callback, *std::move(refused));
     } else {
-      call_back([callback, error = *std::move(refused)]() mutable { callback(std::move(error)); });
+      call_back([callback, error = *std::move(refused)]() mutable { run_callback(callback, std::move(error)); });
     }
     return true;
   }

@@ -1,11 +1,8 @@
 #include "witan/testing.h"
 
 #include <arpa/inet.h>
-#include <dlfcn.h>
-#include <fcntl.h>
 #include <netinet/in.h>
 #include <signal.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -14,11 +11,10 @@
 #include <cstdint>
 #include <cstdlib>
 #include <filesystem>
-#include <fstream>
 #include <future>
-#include <iterator>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <stdexcept>
 #include <string_view>
 #include <thread>
@@ -27,6 +23,8 @@
 
 #include <fmt/format.h>
 
+#include "client/library/test_credentials.h"
+#include "client/library/witan_program.h"
 #include "foundation/base/chain.h"
 #include "foundation/base/check.h"
 #include "foundation/base/guard.h"
@@ -56,18 +54,6 @@ env::Address reserve_port(const os::Descriptor& socket) {
 }
 
 os::Descriptor tcp_socket() { return os::Descriptor(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)); }
-
-// Returns PREFIX/bin/witan if this library was loaded from PREFIX/lib, PREFIX/lib64 or PREFIX/lib/ARCHITECTURE, and
-// otherwise an empty text.
-std::string installed_program() {
-  Dl_info library{};
-  if (::dladdr(reinterpret_cast<const void*>(&installed_program), &library) == 0) return {};
-  std::error_code ignored;
-  std::filesystem::path folder = std::filesystem::canonical(library.dli_fname, ignored).parent_path();
-  if (folder.filename().string().contains("-linux-")) folder = folder.parent_path();
-  if (folder.filename() != "lib" && folder.filename() != "lib64") return {};
-  return folder.parent_path() / "bin" / "witan";
-}
 
 // A client connection and the matching connection to the server.
 class Relay {
@@ -214,13 +200,25 @@ class ServerProcess {
 
   const std::string& endpoint() const { return endpoint_; }
 
+  // Must be called before the first start(). Throws std::runtime_error, as credentials() does without this call.
+  void secure() {
+    endpoint_ = "https://" + endpoint_;
+    credentials_.emplace(directory_, TestCredentials::Addresses{endpoint_, peer_.text(), "https://" + consul_.text()});
+  }
+  const TestCredentials& credentials() const {
+    if (!credentials_) throw std::runtime_error("the test server has no users: construct it with {.secured = true}");
+    return *credentials_;
+  }
+
   // Starts the process, and waits until it answers requests. Throws std::runtime_error.
   void start() {
     const std::lock_guard lock(mutex_);
     if (process_ != 0) end();
     // A thread of this object starts the server, because the kernel kills the server when its parent thread exits.
     call([this] { spawn(); });
-    const Client client(server_.text(), {.timeout = std::chrono::seconds(1)});
+    ClientOptions options = credentials_ ? credentials_->admin_options() : ClientOptions();
+    options.timeout = std::chrono::seconds(1);
+    const Client client((credentials_ ? "https://" : "") + server_.text(), options);
     for (int patience = 60; patience > 0; --patience) {
       const Result<Entry> answer = client.get("/");
       if (answer || answer.error().code == Code::NotFound) {
@@ -228,10 +226,10 @@ class ServerProcess {
       }
       if (::waitpid(process_, nullptr, WNOHANG) == 0) continue;
       process_ = 0;
-      throw std::runtime_error(fmt::format("{} serve has ended: {}", program(), end_of_log()));
+      throw std::runtime_error(fmt::format("{} serve has ended: {}", witan_program(), end_of_log()));
     }
     end();
-    throw std::runtime_error(fmt::format("{} serve does not answer: {}", program(), end_of_log()));
+    throw std::runtime_error(fmt::format("{} serve does not answer: {}", witan_program(), end_of_log()));
   }
   void kill() {
     const std::lock_guard lock(mutex_);
@@ -259,11 +257,6 @@ class ServerProcess {
   }
 
  private:
-  static std::string program() {
-    const char* chosen = std::getenv("WITAN_BIN");
-    return chosen != nullptr ? chosen : "witan";
-  }
-
   // Runs `task` on the loop, and waits for its end.
   void call(Function<void()> task) {
     std::promise<void> done;
@@ -275,44 +268,24 @@ class ServerProcess {
   }
 
   void spawn() {
-    const std::string log = directory_ + "/log.txt";
-    std::vector<std::string> words = {program(),
-                                      "serve",
-                                      "--name",
-                                      "n1",
-                                      "--data-dir",
-                                      directory_ + "/data",
-                                      "--etcd-listen",
-                                      server_.text(),
-                                      "--etcd-advertise",
-                                      endpoint_,
-                                      "--peer-listen",
-                                      peer_.text(),
-                                      "--peer-advertise",
-                                      peer_.text(),
-                                      "--consul-listen=127.0.0.1:0",  // so that health checks run
+    std::vector<std::string> words = {"serve",
+                                      "--name=n1",
+                                      "--data-dir=" + directory_ + "/data",
+                                      "--etcd-listen=" + server_.text(),
+                                      "--etcd-advertise=" + proxy_->address().text(),
+                                      "--peer-listen=" + peer_.text(),
+                                      "--peer-advertise=" + peer_.text(),
                                       "--dns-listen=off",
-                                      "--zookeeper-listen",
-                                      "off",
-                                      "--initial-cluster",
-                                      "n1=" + peer_.text()};
-    std::vector<char*> arguments;
-    for (std::string& word : words) arguments.push_back(word.data());
-    arguments.push_back(nullptr);
-    const std::string fallback = program() == "witan" ? installed_program() : "";
-    process_ = ::fork();
-    CHECK(process_ >= 0, "the process cannot be forked");
-    if (process_ != 0) return;
-    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-    const int out = ::open(log.c_str(), O_CREAT | O_WRONLY | O_APPEND, 0600);
-    ::dup2(out, STDOUT_FILENO);
-    ::dup2(out, STDERR_FILENO);
-    ::close_range(STDERR_FILENO + 1, ~0U, 0);  // the sockets of the program must close when the program closes them
-    ::execvp(arguments[0], arguments.data());
-    if (!fallback.empty()) ::execv(fallback.c_str(), arguments.data());
-    constexpr std::string_view kNotFound = "the program was not found: set WITAN_BIN to its path\n";
-    [[maybe_unused]] const ssize_t written = ::write(STDERR_FILENO, kNotFound.data(), kNotFound.size());
-    ::_exit(127);
+                                      "--zookeeper-listen=off"};
+    if (credentials_) {
+      // A founder waits for three election timeouts.
+      words.insert(words.end(), {"--cluster=" + credentials_->cluster_file(), "--consul-listen=" + consul_.text(),
+                                 "--metrics-listen=off", "--heartbeat-ms=10", "--election-ms=100"});
+    } else {
+      // Health checks run only with Consul's API.
+      words.insert(words.end(), {"--initial-cluster=n1=" + peer_.text(), "--consul-listen=127.0.0.1:0"});
+    }
+    process_ = start_witan(std::move(words), directory_ + "/log.txt");
   }
 
   // Requires mutex_.
@@ -332,18 +305,16 @@ class ServerProcess {
                notice.si_code == CLD_EXITED ? "status" : "signal", notice.si_status, end_of_log());
   }
 
-  std::string end_of_log() const {
-    constexpr size_t kMost = 2000;
-    std::ifstream file(directory_ + "/log.txt");
-    const std::string text((std::istreambuf_iterator<char>(file)), std::istreambuf_iterator<char>());
-    return text.size() > kMost ? text.substr(text.size() - kMost) : text;
-  }
+  std::string end_of_log() const { return end_of_file(directory_ + "/log.txt"); }
 
   std::string directory_;
   const os::Descriptor server_port_ = tcp_socket();
   const os::Descriptor peer_port_ = tcp_socket();
   const env::Address server_ = reserve_port(server_port_);
   const env::Address peer_ = reserve_port(peer_port_);
+  const os::Descriptor consul_port_ = tcp_socket();
+  const env::Address consul_ = reserve_port(consul_port_);
+  std::optional<TestCredentials> credentials_;
   std::string endpoint_;  // of the proxy
   std::mutex mutex_;      // for process_
   pid_t process_ = 0;
@@ -357,7 +328,16 @@ class ServerProcess {
 namespace witan::testing {
 
 Server::Server() : process_(std::make_unique<library::ServerProcess>()) { process_->start(); }
+Server::Server(const ServerOptions& options) : process_(std::make_unique<library::ServerProcess>()) {
+  if (options.secured) process_->secure();
+  process_->start();
+}
 Server::~Server() = default;
+
+std::string Server::admin_context() const { return process_->credentials().admin_context(); }
+std::string Server::grant(const std::string& name, const std::vector<std::string>& flags) const {
+  return process_->credentials().grant(name, flags);
+}
 
 std::string Server::endpoint() const { return process_->endpoint(); }
 void Server::kill() { process_->kill(); }

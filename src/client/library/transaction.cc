@@ -8,6 +8,7 @@
 #include "client/connection/api.h"
 #include "client/connection/messages.h"
 #include "client/connection/session.h"
+#include "client/library/access.h"
 #include "client/library/engine.h"
 #include "client/library/holding_state.h"
 #include "client/library/session_state.h"
@@ -108,6 +109,9 @@ using client::Compare;
 using client::CompareResult;
 
 Transaction::Transaction(std::unique_ptr<library::TransactionState> state) : state_(std::move(state)) {}
+Transaction library::Access::transaction(std::unique_ptr<TransactionState> state) {
+  return Transaction(std::move(state));
+}
 Transaction::~Transaction() = default;
 Transaction::Transaction(Transaction&&) noexcept = default;
 Transaction& Transaction::operator=(Transaction&&) noexcept = default;

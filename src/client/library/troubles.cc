@@ -20,7 +20,7 @@ Watch watch_troubles(const Client& client, std::function<void(const Error&)> on_
   const auto cancelled = std::make_shared<std::atomic<bool>>(false);
   auto deliver = [&threads = *engine, cancelled, shared = engine->adopt(std::move(callback))](const Error& error) {
     threads.call_back([cancelled, shared, error] {
-      if (!*cancelled) (*shared)(error);
+      if (!*cancelled) library::run_callback(*shared, error);
     });
   };
   auto subscribe = [deliver = std::move(deliver)](client::Api& api) mutable {

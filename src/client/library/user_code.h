@@ -1,4 +1,7 @@
-// Calls of the user's code, and the name of the user's process.
+// Calls of the user's code (docs/reference/callbacks.md), and the name of the user's process.
+//
+// A handler is called through exception_of(), and its caller fails the handler's work with the text. A callback has no
+// work that could fail, and is called through run_callback().
 #pragma once
 
 #include <unistd.h>
@@ -7,8 +10,11 @@
 #include <exception>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include <fmt/format.h>
+
+#include "foundation/base/printable.h"
 
 namespace witan::library {
 
@@ -23,6 +29,16 @@ std::optional<std::string> exception_of(Code code) {
   } catch (...) {
     return "an exception that is no std::exception";
   }
+}
+
+// Prints the exception of the callback, if any, because no caller could take it. Uses write(), because the program may
+// hold the lock of stderr.
+template <class Callback, class... Arguments>
+void run_callback(const Callback& callback, Arguments&&... arguments) {
+  const auto thrown = exception_of([&] { callback(std::forward<Arguments>(arguments)...); });
+  if (!thrown) return;
+  const std::string line = fmt::format("witan: a callback threw, and the program continues: {}\n", printable(*thrown));
+  [[maybe_unused]] const ssize_t written = ::write(STDERR_FILENO, line.data(), line.size());
 }
 
 // "<host>:<process id>"

@@ -24,7 +24,7 @@ class ViewWaits {
     if (engine->refuse(done)) return {};
     const auto cancelled = std::make_shared<std::atomic<bool>>(false);
     auto deliver = [cancelled, read = std::move(read), callback = engine->adopt(std::move(done))] {
-      if (!*cancelled) (*callback)(read());
+      if (!*cancelled) run_callback(*callback, read());
     };
     Waiter waiter{std::move(is_ready), [&threads = *engine, deliver] { threads.call_back(deliver); }};
     auto subscribe = [all = waiters_, waiter = std::move(waiter)](client::Api&) {

@@ -34,6 +34,18 @@ bool waits_for_holders(const Board& board, const Partition& partition, const Par
   return supply_of(partition, view.holders, board.participants(), board.definition()) == Supply::Awaited;
 }
 
+std::map<std::string, client::TxnRequest> absence_acceptances(const Board& board, const Keys& keys) {
+  std::map<std::string, client::TxnRequest> requests;
+  for (const auto& [id, member] : board.participants().members()) {
+    if (member->live() != nullptr || member->record_modified == 0) continue;
+    const std::string registrations = keys.live(id) + "/";
+    client::Compare is_absent = client::Compare::create_revision(registrations, client::CompareResult::Equal, 0);
+    is_absent.range_end = client::prefix_end(registrations);
+    requests[id] = {.compare = {is_absent}, .success = {{client::DeleteRangeRequest{.key = keys.member(id)}}}};
+  }
+  return requests;
+}
+
 std::optional<client::TxnRequest> loss_acceptance(const Board& board, const Keys& keys, PartitionId partition,
                                                   client::Revision read_at) {
   const Board::Entry& entry = board.partitions()[partition];

@@ -5,6 +5,7 @@
 // The numbered rules are in docs/reference/guarantees/placement.md.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 
@@ -20,6 +21,9 @@ bool waits_for_holders(const Board& board, const Partition& partition, const Par
 // are no such holders. The transaction fails if an awaited holder has returned after `read_at`, the board's revision.
 std::optional<client::TxnRequest> loss_acceptance(const Board& board, const Keys& keys, PartitionId partition,
                                                   client::Revision read_at);
+
+// Returns, by id, the transactions that give up the absent participants. Each fails if its participant has returned.
+std::map<std::string, client::TxnRequest> absence_acceptances(const Board& board, const Keys& keys);
 
 // Returns the transaction that gives up a skipped holder which has not returned; none if `id` is no such holder.
 std::optional<client::TxnRequest> skip_acceptance(const Board& board, const Keys& keys, PartitionId partition,

@@ -289,7 +289,8 @@ void Worker::stop() {
       attempt.interrupted = true;
       if (attempt.running) handlers_.on_interrupt(id);
     }
-    if (handlers_.on_abandon) stop_timer_.start(kHangsAfter, [this] { abandon(); });
+    const bool is_patient = options_.has_patient_stop && result_;
+    if (handlers_.on_abandon && !is_patient) stop_timer_.start(kHangsAfter, [this] { abandon(); });
   });
 }
 
@@ -490,6 +491,7 @@ void Worker::finish(RunId id, Outcome outcome) {
   }
   switch (outcome.kind) {
     case Outcome::Kind::Done:
+      if (!outcome.warning.empty()) attempt.claim.record.error = outcome.warning.substr(0, kMaxError);
       return commit(id, std::make_shared<const Write>(completion(keys_, attempt.claim, std::move(outcome.text), now)));
     case Outcome::Kind::Hopeless: return end_with(id, failed(record, outcome.text, now));
     case Outcome::Kind::Failed: break;

@@ -49,6 +49,7 @@ struct Outcome {
   std::string text{};                   // the result or the error
   std::optional<milliseconds> pause{};  // after Failed, in place of the backoff
   bool may_precede_stop = false;        // after Failed: the cause can be a signal that will also stop the worker
+  std::string warning{};                // after Done: is stored as the error of the task
 };
 
 struct WorkerOptions {
@@ -58,6 +59,7 @@ struct WorkerOptions {
   Duration timeout = seconds(5);  // for the last writes of a worker that stops
   FindZone find_zone = nullptr;   // null: the worker knows no time zone
   int64_t spares = 0;             // handlers beyond the capacity, which run in place of stuck ones
+  bool has_patient_stop = false;  // the end of the grace makes no handler hang
 };
 
 // A handler is *stuck* if it ignores the end of its attempt. A handler *hangs* if it also outlasts the timeout of its

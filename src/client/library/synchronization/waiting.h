@@ -129,7 +129,7 @@ void await(const std::shared_ptr<SessionState>& session, const Wait& wait, Await
       *session, wait, std::move(operation),
       [session, adopted = session->engine().adopt(std::move(callback))](Result<T> result) mutable {
         session->engine().call_back([session, adopted = std::move(adopted), result = std::move(result)]() mutable {
-          (*adopted)(std::move(result));
+          run_callback(*adopted, std::move(result));
         });
       });
 }

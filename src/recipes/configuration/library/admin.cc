@@ -90,7 +90,9 @@ class RunningPush {
       Engine& engine, std::function<void(const PushProgress&)> on_progress) {
     if (!on_progress) return nullptr;
     return [&engine, callback = engine.adopt(std::move(on_progress))](const configuration::Progress& now) {
-      engine.call_back([callback, now] { (*callback)({push_phase_of(now.phase), now.version, now.done, now.total}); });
+      engine.call_back([callback, now] {
+        run_callback(*callback, PushProgress{push_phase_of(now.phase), now.version, now.done, now.total});
+      });
     };
   }
 
@@ -133,9 +135,9 @@ PushResult wait_for_push(const std::shared_ptr<Engine>& engine, const std::strin
 
 void begin_push(const std::shared_ptr<Engine>& engine, const std::string& name, configuration::PushRequest request,
                 PushOptions options, std::function<void(PushResult)> done) {
-  if (engine->forked()) return done({.outcome = engine->refusal().value_or(Error())});
+  if (engine->forked()) return run_callback(done, PushResult{.outcome = engine->refusal().value_or(Error())});
   const auto deliver = [&owner = *engine, callback = engine->adopt(std::move(done))](configuration::PushEnd end) {
-    owner.call_back([callback, end = std::move(end)] { (*callback)(push_result_of(end)); });
+    owner.call_back([callback, end = std::move(end)] { run_callback(*callback, push_result_of(end)); });
   };
   Result<> started = start_config_push(engine, name, std::move(request), std::move(options), deliver);
   if (!started) deliver({.outcome = std::move(started)});

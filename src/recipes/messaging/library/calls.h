@@ -65,13 +65,14 @@ class MessengerCalls {
     bytes += messaging::kOverhead;
     if (pending_.fetch_add(bytes) + bytes > messaging::Caller::kMaxUnanswered) {
       pending_ -= bytes;
-      return engine_->call_back([callback = std::move(callback)] { callback(messaging::Caller::too_many_calls()); });
+      return engine_->call_back(
+          [callback = std::move(callback)] { run_callback(callback, messaging::Caller::too_many_calls()); });
     }
     loop_.post(
         launch<T>(std::move(operation), wait, [this, bytes, callback = std::move(callback)](Result<T> value) mutable {
           complete([this, bytes, callback = std::move(callback), value = std::move(value)]() mutable {
             pending_ -= bytes;
-            callback(std::move(value));
+            run_callback(callback, std::move(value));
           });
         }));
   }

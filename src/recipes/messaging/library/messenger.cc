@@ -116,8 +116,9 @@ class MessengerState {
   Done<T> calling_back(Callback<T> callback) {
     if (engine().forked()) return callback;
     return [&engine = engine(), callback = std::move(callback)](Result<T> result) mutable {
-      engine.call_back(
-          [callback = std::move(callback), result = std::move(result)]() mutable { callback(std::move(result)); });
+      engine.call_back([callback = std::move(callback), result = std::move(result)]() mutable {
+        run_callback(callback, std::move(result));
+      });
     };
   }
 

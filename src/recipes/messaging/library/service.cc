@@ -48,14 +48,8 @@ Result<env::Address> advertised_address(const std::string& advertise, env::Addre
 // Runs user code. Returns an error if the code throws.
 template <class Action>
 Result<> guarded_handler(Action action) {
-  try {
-    action();
-    return {};
-  } catch (const std::exception& error) {
-    return fail(Code::Unknown, fmt::format("the handler threw an exception: {}", error.what()));
-  } catch (...) {
-    return fail(Code::Unknown, "the handler threw an exception");
-  }
+  const auto thrown = exception_of(action);
+  return thrown ? fail(Code::Unknown, "the handler threw an exception: " + *thrown) : Result<>();
 }
 
 }  // namespace

@@ -80,7 +80,7 @@ void MessengerSubscribers::send(const Shared& subscriber, const Batch& batch) {
   for (const GroupEvent& event : *batch) subscriber->backlog += backlog_of(event);
   engine_.call_back([subscriber, batch] {
     for (const GroupEvent& event : *batch) {
-      if (!*subscriber->cancelled) (*subscriber->callback)(event);
+      if (!*subscriber->cancelled) run_callback(*subscriber->callback, event);
       subscriber->backlog -= backlog_of(event);
     }
   });
@@ -89,7 +89,7 @@ void MessengerSubscribers::send(const Shared& subscriber, const Batch& batch) {
 void MessengerSubscribers::end(const Error& error) {
   for (const Shared& subscriber : std::exchange(subscribers_, {})) {
     engine_.call_back([subscriber, error] {
-      if (!subscriber->cancelled->exchange(true)) (*subscriber->callback)(error);
+      if (!subscriber->cancelled->exchange(true)) run_callback(*subscriber->callback, error);
     });
   }
 }

@@ -288,10 +288,7 @@ Result<std::vector<std::string>> Placement::accept_loss() const {
   const placement::Keys keys = TRY(placement_keys(name_));
   const std::unique_ptr<PlacementSurvey> survey = TRY(PlacementSurvey::take(engine_, keys));
   std::vector<std::string> ids;
-  for (const auto& [id, member] : survey->board().participants().members()) {
-    if (member->live() != nullptr || member->record_modified == 0) continue;
-    const client::TxnRequest request{.compare = {library::none_below(keys.live(id) + "/")},
-                                     .success = {{client::DeleteRangeRequest{.key = keys.member(id)}}}};
+  for (const auto& [id, request] : placement::absence_acceptances(survey->board(), keys)) {
     if (TRY(run_placement_txn(*engine_, request)).succeeded) ids.push_back(id);
   }
   return ids;

@@ -27,7 +27,6 @@ void CallerExecutor::end(Result<> result) {
   changed_.notify_one();
 }
 
-// An exception of a callback has no effect, because the operation has to end in order.
 std::optional<Result<>> CallerExecutor::serve(const Wait& wait) {
   const Instant deadline = boot_now() + wait.limit();
   std::unique_lock lock(mutex_);
@@ -39,7 +38,7 @@ std::optional<Result<>> CallerExecutor::serve(const Wait& wait) {
     Task task = std::move(tasks_.front());
     tasks_.pop_front();
     lock.unlock();
-    exception_of([&task] { task(); });
+    run_callback([&task] { task(); });
     lock.lock();
     if (!result_ && (wait.stop().stop_requested() || boot_now() >= deadline)) break;
   }

@@ -46,7 +46,8 @@ class RouteFeed {
       std::vector<int> partitions(changed.begin(), changed.lower_bound(static_cast<placement::PartitionId>(all)));
       if (wants_all) partitions.resize(all);
       if (wants_all) std::iota(partitions.begin(), partitions.end(), 0);
-      if (!*to->cancelled) definition ? (*to->callback)(std::move(partitions)) : (*to->callback)(definition.error());
+      if (*to->cancelled) return;
+      definition ? run_callback(*to->callback, std::move(partitions)) : run_callback(*to->callback, definition.error());
     });
   }
 
@@ -170,7 +171,9 @@ Result<std::shared_ptr<RouteTable>> RouterState::table() const {
 Watch RouterState::subscribe(Callback<std::vector<int>> on_change) {
   if (engine_->refuse(on_change)) return {};
   if (!keys_)
-    return engine_->call_back([on_change = std::move(on_change), error = keys_.error()] { on_change(error); }), Watch();
+    return engine_->call_back(
+               [on_change = std::move(on_change), error = keys_.error()] { run_callback(on_change, error); }),
+           Watch();
   const auto subscriber = std::make_shared<RouteTable::Subscriber>(engine_->adopt(std::move(on_change)),
                                                                    std::make_shared<std::atomic<bool>>(false));
   {

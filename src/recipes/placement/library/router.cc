@@ -90,7 +90,7 @@ template <class T>
 void begin_routed(Engine& engine, Result<RoutedCall> call, Result<T> (*convert)(RoutedParts), const Wait& wait,
                   Callback<T> done) {
   if (engine.refuse(done)) return;
-  if (!call) return engine.call_back([done = std::move(done), error = call.error()] { done(error); });
+  if (!call) return engine.call_back([done = std::move(done), error = call.error()] { run_callback(done, error); });
   call->calls->begin<T>(routed_operation(*call, convert), call->bytes, wait, std::move(done));
 }
 

@@ -94,10 +94,14 @@ Watch Placement::drain(const std::string& id, DrainOptions options, Callback<voi
   library::Engine& engine = *engine_;
   const auto cancelled = std::make_shared<std::atomic<bool>>(false);
   const auto on_end = [&engine, cancelled, callback = engine.adopt(std::move(done))](Result<> result) {
-    engine.call_back([cancelled, callback, result = std::move(result)] { *cancelled ? void() : (*callback)(result); });
+    engine.call_back([cancelled, callback, result = std::move(result)] {
+      if (!*cancelled) library::run_callback(*callback, result);
+    });
   };
   auto on_progress = [&engine, cancelled, callback = engine.adopt(std::move(options.on_progress))](size_t replicas) {
-    engine.call_back([cancelled, callback, replicas] { *cancelled || !*callback ? void() : (*callback)({replicas}); });
+    engine.call_back([cancelled, callback, replicas] {
+      if (!*cancelled && *callback) library::run_callback(*callback, DrainProgress{replicas});
+    });
   };
   Result<Watch> watch =
       library::begin_drain(engine_, name_, id, options.mode, cancelled, {std::move(on_progress), on_end});

@@ -119,7 +119,7 @@ Done<T> to_task_callback(Engine& engine, Cancelled cancelled, Callback<T> callba
     if (!mailbox->put(std::move(result))) return;
     engine.call_back([cancelled, callback, mailbox] {
       Result<T> latest = *mailbox->take(Wait::kForever);
-      if (!*cancelled) (*callback)(std::move(latest));
+      if (!*cancelled) run_callback(*callback, std::move(latest));
     });
   };
 }

@@ -19,6 +19,7 @@ struct WorkSettings {
   std::shared_ptr<const std::function<void()>> on_start;
   std::shared_ptr<const std::function<void(const Result<>&)>> on_hang;
   int spare_threads = 0;
+  bool has_patient_stop = false;
 };
 
 class TaskQueueState {
@@ -39,6 +40,9 @@ class TaskQueueState {
 
 // The time of boot_now() at which the attempt times out.
 Instant timeout_of(const TaskAttempt& attempt);
+
+// Stores `text` as the error of the task, if the handler then succeeds. Called on the thread of the handler.
+void set_warning(const TaskAttempt& attempt, std::string text);
 
 using SharedTaskQueue = std::shared_ptr<TaskQueueState>;
 

@@ -24,6 +24,7 @@
 #include "foundation/os/machine.h"
 #include "recipes/tasks/library/conversions.h"
 #include "recipes/tasks/library/queue_state.h"
+#include "recipes/tasks/library/task_run.h"
 #include "recipes/tasks/library/zones.h"
 #include "recipes/tasks/worker.h"
 #include "witan/tasks.h"
@@ -31,27 +32,12 @@
 namespace witan {
 namespace library {
 
-// One call of a handler.
-struct TaskRun {
-  static TaskAttempt attempt(std::shared_ptr<HoldingState> holding, std::shared_ptr<TaskRun> run) {
-    return {std::move(holding), std::move(run)};
-  }
-  static const TaskRun& of(const TaskAttempt& attempt) { return *attempt.run_; }
-
-  const tasks::Worker::RunId id;
-  const tasks::Keys keys;
-  const tasks::Claim claim;
-  const std::string data;
-  const WallTime wall_start;  // only the loop has a wall clock
-  const Instant start = boot_now();
-  std::atomic<bool> completes_itself = false;                // the handler has called completion()
-  std::atomic<milliseconds> retry_pause = milliseconds(-1);  // negative: the backoff applies
-};
-
 Instant timeout_of(const TaskAttempt& attempt) {
   const TaskRun& run = TaskRun::of(attempt);
   return run.start + run.claim.record.policy.timeout;
 }
+
+void set_warning(const TaskAttempt& attempt, std::string text) { TaskRun::of(attempt).warning = std::move(text); }
 
 namespace {
 
@@ -67,7 +53,7 @@ tasks::Outcome run_task_handler(const TaskHandler& handler, TaskAttempt& attempt
   }
   // If the transaction has committed, the claim has ended, and this outcome has no effect.
   if (run.completes_itself) return {Failed, "the handler returned without a commit of its completion()"};
-  return {Done, *std::move(result)};
+  return {.kind = Done, .text = *std::move(result), .warning = run.warning};
 }
 
 Result<std::vector<tasks::Choice>> apply_task_rule(const TaskRule& rule, tasks::Offer offer) {
@@ -147,7 +133,7 @@ class TaskWork {
       });
     }
     Result<> result = ruling ? *crew_->result : ruling;
-    if (crew_->has_abandoned) (*settings_.on_hang)(result);
+    if (crew_->has_abandoned) run_callback(*settings_.on_hang, result);
     return result;
   }
 
@@ -187,7 +173,9 @@ class TaskWork {
         .on_end = [&crew](Result<> result) { end(crew, std::move(result)); }};
     if (settings_.on_hang != nullptr) made.on_abandon = [&crew] { crew.has_abandoned = true; };
     if (settings_.on_start != nullptr) {
-      made.on_start = [this] { session_->engine().call_back([notice = settings_.on_start] { (*notice)(); }); };
+      made.on_start = [this] {
+        session_->engine().call_back([notice = settings_.on_start] { run_callback(*notice); });
+      };
     }
     if (!asks) return made;
     made.rule = [&crew](tasks::Offer offer, Function<void(std::vector<tasks::Choice>)> answer) {
@@ -282,6 +270,10 @@ const std::string& TaskAttempt::data() const { return run_->data; }
 int TaskAttempt::attempt() const { return static_cast<int>(run_->claim.record.attempts); }
 int TaskAttempt::generation() const { return static_cast<int>(run_->claim.record.generation); }
 
+std::chrono::nanoseconds TaskAttempt::time_left() const {
+  return std::max(library::timeout_of(*this) - library::boot_now(), Duration::zero());
+}
+
 Transaction TaskAttempt::completion(std::string result) const {
   run_->completes_itself = true;
   Transaction made = transaction();
@@ -320,6 +312,13 @@ TaskQueue TaskQueue::with_hang_handler(std::function<void(const Result<>&)> on_h
   return queue;
 }
 
+TaskQueue TaskQueue::with_patient_stop() const {
+  TaskQueue queue = *this;
+  queue.state_ = library::copy_task_queue(*state_);
+  queue.state_->work.has_patient_stop = true;
+  return queue;
+}
+
 Result<> TaskQueue::work(const std::stop_token& stop, const TaskHandler& handler, const WorkOptions& options) const {
   constexpr Duration kDefaultTtl = seconds(10);  // that of Session
   if (auto refused = state_->engine->refusal()) return *std::move(refused);
@@ -330,7 +329,8 @@ Result<> TaskQueue::work(const std::stop_token& stop, const TaskHandler& handler
                                .grace = Wait(options.grace).limit(),
                                .timeout = state_->engine->timeout(),
                                .find_zone = library::find_system_zone,
-                               .spares = state_->work.spare_threads};
+                               .spares = state_->work.spare_threads,
+                               .has_patient_stop = state_->work.has_patient_stop};
   TRY(tasks::check(checked.record));
   if (checked.spares < 0 || checked.spares > tasks::kMaxCapacity) {
     return fail(Code::Invalid,

@@ -1,0 +1,35 @@
+// TaskRun: the state behind a TaskAttempt.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "client/library/boot_clock.h"
+#include "client/library/holding_state.h"
+#include "recipes/tasks/keys.h"
+#include "recipes/tasks/worker.h"
+#include "witan/tasks.h"
+
+namespace witan::library {
+
+// One call of a handler.
+struct TaskRun {
+  static TaskAttempt attempt(std::shared_ptr<HoldingState> holding, std::shared_ptr<TaskRun> run) {
+    return {std::move(holding), std::move(run)};
+  }
+  static const TaskRun& of(const TaskAttempt& attempt) { return *attempt.run_; }
+
+  const tasks::Worker::RunId id;
+  const tasks::Keys keys;
+  const tasks::Claim claim;
+  const std::string data;
+  const WallTime wall_start;  // only the loop has a wall clock
+  const Instant start = boot_now();
+  std::atomic<bool> completes_itself = false;                // the handler has called completion()
+  std::atomic<milliseconds> retry_pause = milliseconds(-1);  // negative: the backoff applies
+  mutable std::string warning{};                             // used on the thread of the handler only
+};
+
+}  // namespace witan::library
