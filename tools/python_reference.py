@@ -30,6 +30,7 @@ Each entry names its own exceptions. Besides those:
 | | `InvalidError` for wrong credentials; `RefusedError` without a right; `ExhaustedError` at a limit or quota |
 | | `TimeoutError` at the end of its `timeout` |
 """
+TESTING = ("Server", "make_task", "make_transition", "request_stop", "running")
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 
@@ -90,10 +91,10 @@ def page() -> str:
     found = definitions()
     exported = found["__all__"]
     assert isinstance(exported, ast.Assign)
-    names = sorted([*ast.literal_eval(exported.value), "Handle", "Server"], key=str.lower)
+    names = sorted([*ast.literal_eval(exported.value), "Handle", *TESTING], key=str.lower)
     lines = [HEAD]
     for name in names:
-        lines.append("## testing.Server\n" if name == "Server" else f"## {name}\n")
+        lines.append(f"## testing.{name}\n" if name in TESTING else f"## {name}\n")
         match node := found[name]:
             case ast.ClassDef():
                 lines += class_lines(node, names)

@@ -11,6 +11,7 @@
 #include "python/native/question.h"
 #include "python/native/threads.h"
 #include "witan/holding.h"
+#include "witan/samples.h"
 
 namespace witan::python {
 
@@ -92,6 +93,8 @@ class Binding {
         .now("remaining", &Holding::remaining)
         .now("stop_token", &Holding::stop_token)
         .now("transaction", &Holding::transaction)
+        .now(
+            "request_stop", +[](const T& self) { testing::request_stop(self); })
         .now("release", &Holding::release);
   }
 

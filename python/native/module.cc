@@ -1,9 +1,14 @@
 // The module witan._native, and its classes that belong to no recipe.
+#include <sys/prctl.h>
+#include <csignal>
 #include <functional>
 #include <memory>
+#include <string>
 #include <utility>
+#include <vector>
 #include "python/native/binding.h"
 #include "witan/exit.h"
+#include "witan/samples.h"
 #include "witan/testing.h"
 
 namespace witan::python {
@@ -49,6 +54,7 @@ class Process {
 
 void bind_process(nb::module_& module) {
   using testing::Server;
+  module.def("end_with_parent", [] { ::prctl(PR_SET_PDEATHSIG, SIGKILL); });
   const auto end_clients = [](const Process& /*self*/) {
     end_all_clients();
     return Result<>();
@@ -57,13 +63,35 @@ void bind_process(nb::module_& module) {
     self.restart();
     return Result<>();
   };
+  const auto start_server = [](const Process& /*self*/, testing::ServerOptions options) {
+    return Result<Handle<Server>>(make_handle<Server>(options));
+  };
+  const auto grant = [](Server& self, const std::string& name, const std::vector<std::string>& flags) {
+    return Result<std::string>(self.grant(name, flags));
+  };
+  const auto task = [](const Process& /*self*/, const testing::TaskSample& sample) { return make_task(sample); };
+  const auto stored_task = [](const Process& /*self*/, const Session& session, const testing::TaskSample& sample) {
+    return make_task(session, sample);
+  };
+  const auto transition = [](const Process& /*self*/, const testing::TransitionSample& sample) {
+    return make_transition(sample);
+  };
+  const auto stored_transition = [](const Process& /*self*/, const Session& session,
+                                    const testing::TransitionSample& sample) {
+    return make_transition(session, sample);
+  };
   Binding<Process>(module, "Process")
       .made_from<>()
       .on_thread("end_all_clients", +end_clients)
-      .on_thread(
-          "start_server", +[](const Process& /*self*/) { return Result<Handle<Server>>(make_handle<Server>()); });
+      .now("task", +task)
+      .on_thread("stored_task", +stored_task)
+      .now("transition", +transition)
+      .on_thread("stored_transition", +stored_transition)
+      .on_thread("start_server", +start_server);
   Binding<Server>(module, "Server")
       .now("endpoint", &Server::endpoint)
+      .now("admin_context", &Server::admin_context)
+      .on_thread("grant", +grant)
       .now("kill", &Server::kill)
       .on_thread("restart", +restart)
       .now("pause", &Server::pause)

@@ -28,6 +28,7 @@ void bind_tasks(nb::module_& module) {
       .now("with_start_notice", &TaskQueue::with_start_notice)
       .now("with_spare_threads", &TaskQueue::with_spare_threads)
       .now("with_hang_handler", &TaskQueue::with_hang_handler)
+      .now("with_patient_stop", &TaskQueue::with_patient_stop)
       .on_thread("work", &TaskQueue::work);
   Binding<TaskAttempt>(module, "TaskAttempt")
       .as_holding()
@@ -35,6 +36,7 @@ void bind_tasks(nb::module_& module) {
       .now("data", &TaskAttempt::data)
       .now("attempt", &TaskAttempt::attempt)
       .now("generation", &TaskAttempt::generation)
+      .now("time_left", &TaskAttempt::time_left)
       .now("set_retry_pause", &TaskAttempt::set_retry_pause)
       .now("completion", &TaskAttempt::completion);
   module.def("partition_task_id", [](const nb::args& given) {

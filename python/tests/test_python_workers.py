@@ -6,6 +6,7 @@ import functools
 import gc
 import json
 import os
+import pathlib
 import signal
 import subprocess
 import sys
@@ -19,7 +20,8 @@ import witan
 from waiting import eventually, wait_for
 
 JOBS = """
-import os, pathlib, subprocess, time, witan
+import asyncio, ctypes, os, pathlib, subprocess, time, witan
+assert not os.path.exists("../broken"), "the import fails"
 queue = witan.{kind}({endpoint!r}).queue({name!r})
 os.chdir("..")
 @queue.task
@@ -36,6 +38,17 @@ def own_error():
 @queue.task
 def process():
     return os.getpid()
+@queue.task
+def holds_gil(seconds):
+    os.write(1, b"running\\n")
+    ctypes.PyDLL(None).sleep(seconds)
+@queue.task
+def crashes():
+    ctypes.string_at(0)
+if isinstance(queue._client, witan.AsyncClient):
+    @queue.task
+    async def fills_pool(threads):
+        await asyncio.gather(*(asyncio.to_thread(time.sleep, 600) for _ in range(threads)))
 """
 
 
@@ -66,6 +79,12 @@ def call(queue, function, *args, **options):
     return queue.submit(json.dumps({"function": f"jobs.{function}", "args": args}), max_attempts=1, **options)
 
 
+def await_end(pid):
+    """An orphan stays a zombie until the system reaps it."""
+    stat = pathlib.Path(f"/proc/{pid}/stat")
+    eventually(lambda: not stat.exists() or ") Z " in stat.read_text(), ignoring=OSError)
+
+
 def states(queue):
     return [(task.state, task.attempts) for task in queue.list().tasks]
 
@@ -94,13 +113,15 @@ def test_hanging_calls_end_with_a_new_process_or_after_the_grace(start, tmp_path
     wait_for(old, "running")
     old.process.terminate()
     for queue, worker in (plain, blocked_loop):
-        assert int(queue.wait(call(queue, "process"), 60).result) == worker.process.pid
+        assert queue.wait(call(queue, "process"), 60).state == "done"
+        assert queue.list().workers[0].name.endswith(f":{worker.process.pid}")
         wait_for(worker, "replacing the process")
         worker.process.terminate()
         assert worker.wait(60) == 0 and states(queue) == [("failed", 1), ("done", 1)]
+    wait_for(old, "a longer --grace")
     assert old.wait(60) == 0 and states(deployed) == [("waiting", 0)]
     for name in ("hung", "stopped"):
-        assert not os.path.exists(f"/proc/{int((tmp_path / name).read_text())}")
+        await_end(int((tmp_path / name).read_text()))
 
 
 def test_tasks_behind_a_blocked_event_loop_run_after_the_restart(start):
@@ -110,6 +131,59 @@ def test_tasks_behind_a_blocked_event_loop_run_after_the_restart(start):
     assert queue.wait(call(queue, "process"), 40).state == "done"
     wait_for(worker, "replacing the process")
     assert states(queue) == [("failed", 1), ("done", 1)]
+
+
+def test_held_gil_or_full_pool_replaces_the_process_only_after_the_attempt(start, tmp_path):
+    (slow, slow_worker), (held, held_worker) = start("slow"), start("held")
+    full, full_worker = start("full", kind="AsyncClient")
+    leaving, leaving_worker = start("exit", kind="AsyncClient")
+    healthy = call(slow, "holds_gil", 8)
+    call(held, "holds_gil", 600, timeout=1), call(full, "fills_pool", 40, timeout=1)
+    leaving.wait(call(leaving, "fills_pool", 1, timeout=1), 60)
+    leaving_worker.process.terminate()
+    for queue, worker in ((held, held_worker), (full, full_worker)):
+        wait_for(worker, "replacing the process")
+        assert queue.wait(call(queue, "process"), 60).state == "done"
+    assert leaving_worker.wait(60) == 0 and slow.wait(healthy, 60).state == "done"
+    slow_worker.process.terminate()
+    assert slow_worker.wait(60) == 0
+
+
+def test_failed_import_is_repeated_only_after_a_hang(start, tmp_path):
+    queue, worker = start("q")
+    call(queue, "waits", timeout=1)
+    wait_for(worker, "running")
+    (tmp_path / "broken").touch()
+    assert start("new")[1].wait(60) == 1
+    wait_for(worker, "could not import")
+    (tmp_path / "broken").unlink()
+    assert queue.wait(call(queue, "process"), 60).state == "done"
+
+
+def test_parent_and_child_end_together(start):
+    (killed, parent), (crashing, worker), (held, signalled) = start("killed"), start("crashing"), start("held")
+    child = int(killed.wait(call(killed, "process"), 60).result)
+    parent.process.kill()
+    await_end(child)
+    call(crashing, "crashes")
+    assert worker.wait(60) == -signal.SIGSEGV
+    call(held, "holds_gil", 600)
+    wait_for(signalled, "running")
+    signalled.process.send_signal(signal.SIGINT), signalled.process.send_signal(signal.SIGTERM)
+    assert signalled.wait(60) == -signal.SIGTERM
+
+
+@pytest.mark.accept
+def test_stop_without_a_grace_lets_a_plain_function_finish(start, tmp_path):
+    queue, worker = start("q")
+    call(queue, "waits")
+    wait_for(worker, "running")
+    worker.process.terminate()
+    wait_for(worker, "waiting for running functions")
+    with pytest.raises(subprocess.TimeoutExpired):
+        worker.process.wait(3)  # the warning comes at the time at which a grace would end the function
+    (tmp_path / "go").touch()
+    assert worker.wait(60) == 0 and states(queue) == [("done", 1)]
 
 
 def test_spare_thread_replaces_a_function_that_hangs(client):

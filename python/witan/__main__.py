@@ -6,13 +6,22 @@ import importlib
 import json
 import logging
 import operator
+import os
+import signal
+import socket
 import sys
+import threading
+from collections.abc import Callable
 from typing import Any
 
 import witan
-from witan._blocked_loop import BlockedLoop
+from witan import _children
 from witan._handlers import log
-from witan._worker_process import WorkerProcess
+from witan._heartbeat import Heartbeat
+from witan._supervisor import STOP_SIGNALS, Supervisor
+from witan._worker_board import Board, Phase
+
+_GRACE_S = 20  # leaves cancelled functions time for their cleanup within the 30 s of Kubernetes
 
 
 class UsageError(Exception):
@@ -48,7 +57,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--capacity", type=int, default=8, metavar="N", help="tasks that run at once (default %(default)s)")
     add("--tag", action="append", default=[], help="also take tasks with this tag; can be repeated")
     add("--name", default="", help="for `witan task list` (default HOST:PID)")
-    add("--grace", type=float, default=20, metavar="SECONDS", help="for running tasks at a stop (default %(default)s)")
+    add("--grace", type=float, metavar="SECONDS", help="limit a stop (default: plain functions may finish)")
     add("--json", action="store_true", help="log in JSON lines, unless the module sets up logging")
     return parser.parse_args(with_settled_switch(sys.argv[1:], "--json"))
 
@@ -73,42 +82,72 @@ def find_queue(target: str) -> witan.TaskQueue[Any]:
     return queue
 
 
-def work(options: argparse.Namespace) -> None:
-    process = WorkerProcess()
-    queue = find_queue(options.queue)
+def log_output(as_json: bool) -> logging.Handler:
     output = logging.StreamHandler()
-    output.setFormatter(JsonLines() if options.json else logging.Formatter("%(asctime)s %(levelname)s %(message)s"))
-    logging.basicConfig(level=logging.INFO, handlers=[output])
+    output.setFormatter(JsonLines() if as_json else logging.Formatter("%(asctime)s %(levelname)s %(message)s"))
+    return output
+
+
+def stop_at_signals(board: Board, stop: Callable[[], None]) -> None:
+    """The parent counts the signals, and ends this process at the second one."""
+    process = os.getpid()
+
+    def on_signal(number: int, _frame: object) -> None:
+        if os.getpid() != process:  # the children of a task inherit this handler
+            _children.end_all_clients()
+            signal.signal(number, signal.SIG_DFL)
+            signal.raise_signal(number)
+        board.stops = True
+        stop()
+
+    for number in STOP_SIGNALS:
+        signal.signal(number, on_signal)
+
+
+def work(options: argparse.Namespace, board: Board) -> None:
+    queue = find_queue(options.queue)
+    logging.basicConfig(level=logging.INFO, handlers=[log_output(options.json)])
 
     def on_hang(error: witan.Error | None) -> None:
-        if error is None and blocked_loop.has_stopped_worker:
-            error = witan.TimeoutError("a task has blocked the event loop")
-        process.end_hanging_calls(error)
+        has_failed = error is not None and not isinstance(error, witan.TimeoutError)
+        if error is not None:
+            log.warning("the worker has left the queue: %s", error)
+        elif options.grace is not None:
+            log.warning("a function runs beyond the grace, and is ended; a longer --grace, or none, lets it finish")
+        board.phase = Phase.HANGS_AFTER_ERROR if has_failed else Phase.HANGS
+        threading.Event().wait()  # for the parent, which kills this process
 
+    queue._has_patient_stop = options.grace is None
     worker = queue.function_worker(
         capacity=options.capacity,
         tags=options.tag,
-        name=options.name,
-        grace=options.grace,
+        name=options.name or f"{socket.gethostname()}:{os.getppid()}",
+        grace=_GRACE_S if options.grace is None else options.grace,
         on_hang=on_hang,
     )
-    blocked_loop = BlockedLoop(queue._functions, worker.stop)
-    process.stop_at_signals(worker.stop)
+    heartbeat = Heartbeat(board, worker.stop)
+    queue._functions.around_call = heartbeat.around_call
+    stop_at_signals(board, worker.stop)
+    heartbeat.start()
+    board.phase = Phase.WORKING
     log.info("starting a worker of %r for %s", queue.name, ", ".join(queue._functions.names()))
     try:
         if (running := worker.run()) is not None:  # with an AsyncClient
-            asyncio.run(blocked_loop.watch_during(running))
+            asyncio.run(heartbeat.watch_loop_during(running))
     except witan.TimeoutError as error:  # the hanging function has returned after the worker had left
-        process.end_hanging_calls(error)
-    if blocked_loop.has_stopped_worker:  # likewise
-        on_hang(None)
+        on_hang(error)
+    finally:
+        heartbeat.begin_exit()
     log.info("the worker has stopped")
 
 
 def main() -> int:
     options = parse_arguments()
+    parent_log = logging.Logger("witan")  # not that of getLogger(), which the user's module may set up in the child
+    parent_log.addHandler(log_output(options.json))
+    board = Supervisor(parent_log).fork()
     try:
-        work(options)
+        work(options, board)
     except (UsageError, witan.Error) as error:
         print(json.dumps({"error": str(error)}) if options.json else f"witan: {error}", file=sys.stderr)
         return 2 if isinstance(error, UsageError) else 1

@@ -2,13 +2,14 @@
 
 import asyncio
 import concurrent.futures
+import contextlib
 import contextvars
 import functools
 import inspect
 import pathlib
 import sys
 import threading
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from typing import Any
 
 from witan import errors
@@ -28,10 +29,19 @@ def current_task() -> Task[Any]:
     return task
 
 
+@contextlib.contextmanager
+def as_current(task: Task[Any]) -> Iterator[None]:
+    token = _current.set(task)
+    try:
+        yield
+    finally:
+        _current.reset(token)
+
+
 class Functions:
     def __init__(self) -> None:
         self._by_name: dict[str, Function] = {}
-        self.on_loop: dict[asyncio.Task[Any] | None, Task[Any]] = {}  # the running attempts of an AsyncClient
+        self.around_call: Callable[[Task[Any]], contextlib.AbstractContextManager[object]] = contextlib.nullcontext
 
     def add(self, function: Function, name: str) -> str:
         """Returns the name."""
@@ -63,20 +73,13 @@ class Functions:
         if (function := self._by_name.get(name)) is None:
             raise errors.NotFoundError(f"this worker has no function {name!r}; give such tasks the tag fn:NAME")
         call = functools.partial(function, *args, **kwargs)
-        token = _current.set(task)
-        caller = asyncio.current_task() if isinstance(mode, Async) else None
-        if caller is not None:
-            self.on_loop[caller] = task
         try:
             blocks_loop = isinstance(mode, Async) and not inspect.iscoroutinefunction(function)
-            with called_by_worker(function):
+            with as_current(task), self.around_call(task), called_by_worker(function):
                 return encode_result(await result_of(await _on_thread(task, call) if blocks_loop else call()))
         except Exception as error:
             error.add_note(f"in attempt {task.attempt} of the task {task.id!r}, function {name}")
             raise
-        finally:
-            self.on_loop.pop(caller, None)
-            _current.reset(token)
 
 
 async def _on_thread(task: Task[Any], call: Callable[[], Any]) -> Any:

@@ -18,6 +18,9 @@ from witan.placement_records import Holder
 from witan.runners import Run, Runner
 from witan.tasks import OnHang, TaskQueue
 
+TransitionReason = Literal["assigned", "dropped", "stopped", "lost", "reset"]
+DataOrigin = Literal["none", "own", "copy", "new-partition", "new-epoch"]
+
 
 class Role(Holding[Mode]):
     """A replica in a state. release() makes the replica step down, but close() and `with` only end this object."""
@@ -42,8 +45,8 @@ class Transition(Generic[Mode]):
     stop: Stop[Mode] = field(repr=False)
     source: str
     target: str
-    reason: Literal["assigned", "dropped", "stopped", "lost", "reset"]
-    origin: Literal["none", "own", "copy", "new-partition", "new-epoch"]
+    reason: TransitionReason
+    origin: DataOrigin
     epoch: int
     held_epoch: int
     online_holders: list[Holder]
@@ -53,6 +56,13 @@ class Transition(Generic[Mode]):
 _NO_DATA = (0, 0, 0, (), b"")
 CallHandler = Callable[[Request[Mode], Role[Mode]], Returns[Data | None]]
 TaskHandler = Callable[[Task[Mode], Role[Mode]], Returns[Data | None]]
+
+
+def _transition_of(owner: Handle[Mode] | Mode, native: Any, has_data: bool) -> Transition[Mode]:
+    role = Role(owner, native.take_role())
+    step = (native.source(), native.target(), native.reason())
+    data = native.data() if has_data else _NO_DATA
+    return decode(Transition, (role.partition, role, Stop(role._mode, native.stop_token()), *step, *data))
 
 
 class Participant(Handle[Mode]):
@@ -69,12 +79,8 @@ class Participant(Handle[Mode]):
 
         def decorate(handler: Callable[[Transition[Mode]], object]) -> Runner[Mode]:
             async def change(native: Any) -> None:
-                role = Role(self, native.take_role())
-                step = (native.source(), native.target(), native.reason())
-                data = _NO_DATA if storage is None else native.data()
-                fields = (role.partition, role, Stop(self._mode, native.stop_token()), *step, *data)
-                transition = decode(Transition, fields)
-                with CancelledAfter(transition.stop, f"a transition of partition {role.partition}"):
+                transition = _transition_of(self, native, has_data=storage is not None)
+                with CancelledAfter(transition.stop, f"a transition of partition {transition.partition}"):
                     await result_of(handler(transition))
 
             def start(handlers: Handlers) -> Run:

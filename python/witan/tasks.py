@@ -48,6 +48,7 @@ class TaskQueue(Handle[Mode]):
         super().__init__(owner, native)
         self.name = name
         self._functions = Functions()
+        self._has_patient_stop = False  # set by `python -m witan worker`
         self._remake = lambda client: _native.TaskQueue.of_client(client, name)
 
     @overload
@@ -190,6 +191,7 @@ class TaskQueue(Handle[Mode]):
                 native = _native.TaskQueue.make(session, self.name)
             with Handlers(Blocking()) as handlers:  # a handler that hangs may block the event loop
                 native = native.with_spare_threads(spares).with_hang_handler(handlers.decoding(on_hang, errors.Error))
+                native = native.with_patient_stop() if self._has_patient_stop else native
                 return Run(work(native.with_start_notice(started)), started, session)
         finally:
             del native, session  # a traceback must not keep the lease

@@ -1,0 +1,164 @@
+"""Supervisor: the parent process of `python -m witan worker`. It runs no code of the user, so it cannot hang.
+
+Only the end of a process ends a function that hangs. So a child runs the functions, and promises on the Board when it
+will show progress again (_heartbeat.py). The parent passes signals on, replaces a child that breaks this promise, and
+otherwise ends as its child does.
+"""
+
+import contextlib
+import importlib
+import logging
+import os
+import pathlib
+import resource
+import signal
+import sys
+import time
+from typing import NoReturn
+
+from witan import _native
+from witan._worker_board import BEAT_S, Board, Phase
+
+STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT)
+_PASSED_ON = {*STOP_SIGNALS, signal.SIGHUP, signal.SIGQUIT, signal.SIGUSR1, signal.SIGUSR2, signal.SIGABRT}
+_AWAITED = {*_PASSED_ON, signal.SIGCHLD}
+_SI_KERNEL = 0x80  # the origin of a terminal's signal, which the child has got, too
+# A wrapper, such as sudo or timeout, passes on a signal that the worker has also got as a member of the process group.
+_ECHO_S = 1
+_HANGS_AFTER_S = 5  # as in the library
+_LEAVE_S = 3  # the child waits a second for its stop to reach the cluster, and a second for the end of its sessions
+_LONGEST_PAUSE_S = 30  # between two failed imports
+
+
+class Supervisor:
+    def __init__(self, log: logging.Logger) -> None:
+        self._log = log
+        self._child = 0
+        self._board = Board()
+        self._first_signal: int | None = None
+        self._echo_ends = 0.0
+
+    def fork(self) -> Board:
+        """Returns in each child, and never in the parent. Requires a process without threads and clients."""
+        parent = os.getpid()
+        mask = signal.pthread_sigmask(signal.SIG_BLOCK, _AWAITED)
+        on_child = signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # an ignored SIGCHLD would drop the exit code
+        is_replacement, pause_s = False, 1
+        while (child := os.fork()) != 0:
+            self._child = child
+            code = self._watch()
+            if code is None:
+                self._log.warning("replacing the process, because a function hangs")
+                is_replacement, pause_s = True, 1
+            elif is_replacement and code > 0 and self._board.phase == Phase.IMPORTING and not self._stops():
+                # The module has worked before, so an outage or a deploy is the likely cause.
+                self._log.error("the new process could not import the module; the next try is in %d s", pause_s)
+                if signal.sigtimedwait(STOP_SIGNALS, pause_s) is not None:
+                    _end_as(0)
+                pause_s = min(2 * pause_s, _LONGEST_PAUSE_S)
+            else:
+                _end_as(code)
+            self._board = Board()
+        _native.end_with_parent()
+        if os.getppid() != parent:
+            os._exit(1)
+        signal.signal(signal.SIGCHLD, on_child)
+        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+        importlib.invalidate_caches()
+        return self._board
+
+    def _stops(self) -> bool:
+        return self._first_signal is not None or bool(self._board.stops)
+
+    def _watch(self) -> int | None:
+        """Waits for the end of the child. Returns the code for _end_as(), or None if a new child should follow."""
+        # Late beats are counted in place of seconds, so that a pause of both processes is not taken for a hang.
+        late_beats = 0
+        while (code := self._reap()) is None:
+            if self._board.phase >= Phase.HANGS or late_beats * BEAT_S >= _HANGS_AFTER_S:
+                return self._end_hanging_child()
+            arrived = signal.sigtimedwait(_AWAITED, BEAT_S)
+            if arrived is None:
+                late_beats = late_beats + 1 if time.monotonic() > self._board.deadline else 0
+            elif arrived.si_signo in _PASSED_ON:
+                self._on_signal(arrived)
+        return code
+
+    def _reap(self) -> int | None:
+        """Returns the child's code if it has ended. Also reaps the orphans that a container's first process gets."""
+        with contextlib.suppress(ChildProcessError):
+            while (ended := os.waitpid(-1, os.WNOHANG))[0] != 0:
+                if ended[0] == self._child:
+                    return os.waitstatus_to_exitcode(ended[1])
+        return None
+
+    def _on_signal(self, arrived: signal.struct_siginfo) -> None:
+        """The first stop lets the running tasks end. The second one ends the sessions, so that others take over."""
+        number = arrived.si_signo
+        if number in STOP_SIGNALS and self._first_signal is not None:
+            if number != self._first_signal or time.monotonic() >= self._echo_ends:
+                self._kill_child(with_descendants=False)
+                _end_as(-number)
+            return
+        if number in STOP_SIGNALS:
+            self._first_signal, self._echo_ends = number, time.monotonic() + _ECHO_S
+        if arrived.si_code != _SI_KERNEL:
+            os.kill(self._child, number)
+
+    def _end_hanging_child(self) -> int | None:
+        if self._board.phase < Phase.HANGS:
+            self._log.warning("the GIL, the event loop or its pool of threads is blocked beyond the end of an attempt")
+        has_failed, stops = self._board.phase == Phase.HANGS_AFTER_ERROR, self._stops()
+        self._kill_child(with_descendants=True)
+        if not has_failed and not stops and signal.sigtimedwait(STOP_SIGNALS, 0) is None:
+            return None
+        self._log.warning("the worker has stopped without the functions that hang")
+        return 1 if has_failed else 0
+
+    def _kill_child(self, *, with_descendants: bool) -> None:
+        """The program of a hanging call would run beside the next attempt, and each replacement would add a pool."""
+        self._board.must_leave = True
+        limit = time.monotonic() + _LEAVE_S
+        while self._board.phase != Phase.IMPORTING and not self._board.has_left and time.monotonic() < limit:
+            if self._reap() is not None:
+                return
+            time.sleep(0.01)
+        os.kill(self._child, signal.SIGSTOP)  # so that it starts no further process
+        doomed = _descendants_of(self._child) if with_descendants else set()
+        for process in (*doomed, self._child):
+            with contextlib.suppress(OSError):
+                os.kill(process, signal.SIGKILL)
+        # A killed process that waits for a disk may take any time.
+        limit = time.monotonic() + _LEAVE_S
+        while self._reap() is None and time.monotonic() < limit:
+            time.sleep(0.01)
+
+
+def _descendants_of(root: int) -> set[int]:
+    """Leaves out daemons, which have a session of their own.
+
+    A process group of the child would spare this search, but would hide the child from the terminal and from killpg().
+    """
+    children: dict[int, set[int]] = {}
+    for folder in pathlib.Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError, ValueError):  # the process has ended
+            _state, parent, _group, session, *_ = (folder / "stat").read_bytes().rpartition(b")")[2].split()
+            if int(session) == os.getsid(0):
+                children.setdefault(int(parent), set()).add(int(folder.name))
+    found, pending = set(), children.pop(root, set())
+    while pending:
+        found.add(process := pending.pop())
+        pending |= children.pop(process, set())
+    return found
+
+
+def _end_as(code: int) -> NoReturn:
+    """Exits with `code`, or ends by the signal -`code`."""
+    sys.stderr.flush()
+    if code < 0:
+        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # the core file of the child must stay
+        if -code != signal.SIGKILL:
+            signal.signal(-code, signal.SIG_DFL)
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, {-code})
+        signal.raise_signal(-code)
+    os._exit(code if code >= 0 else 128 - code)  # the first process of a container ignores its own signal
