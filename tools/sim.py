@@ -38,7 +38,9 @@ RECIPES = {
 }
 RECIPE_SHORT = (1, 15, 0)
 RECIPE_LONG = (16, 85, 20)
-KINDS = ("--library", "--consul", "--access", "--datacenters", "--restores", "--machines", "--lasting", *RECIPES)
+KINDS = (
+    "--library", "--consul", "--access", "--datacenters", "--restores", "--machines", "--lasting", "--changes", *RECIPES
+)
 MOST = 10_000_000  # maximum number of seeds in one run
 TWICE = 20  # every 20th world runs twice, and the results are compared
 # Deliberate bugs that random worlds must find, and the highest seed at which they must have found them. It is several
@@ -117,6 +119,7 @@ FOUND_WITH_RECIPE_WITHIN = {
     "holders-ignored": (200, ["--placement"]),
     "holders-not-awaited": (1500, ["--placement"]),
     "newer-holder-overwritten": (1500, ["--placement"]),
+    "leavers-freeze": (600, ["--changes"]),
     "agent-takes-refusal-for-outage": (50, ["--datacenters"]),
     "proxy-takes-refusal-for-outage": (50, ["--datacenters"]),
     "role-linked-by-name": (50, ["--datacenters"]),
@@ -287,6 +290,7 @@ def add_arguments(command):
     kind.add_argument("--restores", action="store_true", help="worlds whose cluster is restored under living clients")
     kind.add_argument("--machines", action="store_true", help="worlds whose machines found and repair their cluster")
     kind.add_argument("--lasting", action="store_true", help="worlds whose faults last while a majority must serve")
+    kind.add_argument("--changes", action="store_true", help="worlds whose applications change for good")
     for flag, recipe in RECIPES.items():
         kind.add_argument(flag, action="store_true", help=f"worlds whose clients use the library's {recipe}")
     command.add_argument("--trace", action="store_true", help="with one seed: also print the log lines of the members")
@@ -306,6 +310,7 @@ def test(tally, jobs, worlds, library, consul, recipes):
     test_seeds(tally, jobs, recipes, "simulator with restores", ["--restores"])
     test_seeds(tally, jobs, recipes, "simulator with machines", ["--machines"])
     test_seeds(tally, jobs, recipes, "simulator with lasting faults", ["--lasting"])
+    test_seeds(tally, jobs, recipes, "simulator with lasting changes", ["--changes"])
     for flag, recipe in RECIPES.items():
         test_seeds(tally, jobs, recipes, f"simulator with {recipe}", [flag])
 
@@ -337,7 +342,7 @@ def bugs():
 def recorded(name):
     """Returns the seed and the scenario that the tables of the guarantees give for the bug, or (None, None)."""
     pages = "".join(page.read_text() for page in sorted((ROOT / "docs/reference/guarantees").glob("*.md")))
-    row = re.search(rf"\| {name} \| (\d+) \|[^|]*\| `(\w+\.\w+)`", pages)
+    row = re.search(rf"\| {name} \| (\d+)[^|]*\|[^|]*\| `(\w+\.\w+)`", pages)
     return (int(row[1]), row[2]) if row else (None, None)
 
 

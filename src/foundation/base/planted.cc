@@ -117,6 +117,7 @@ constexpr std::array kBugs = {
             "after an outage, a partition compares only the versions of the present holders"},
     BugInfo{Bug::NewerHolderOverwritten, "newer-holder-overwritten",
             "a skipped holder with newer data copies from the primary"},
+    BugInfo{Bug::LeaversFreeze, "leavers-freeze", "participants that stop in order keep a placement frozen"},
     BugInfo{Bug::CheckpointAheadOfCopy, "checkpoint-ahead-of-copy",
             "A mirror stores a revision of its source without a proof that all earlier changes were copied."},
     BugInfo{Bug::AgentTakesRefusalForOutage, "agent-takes-refusal-for-outage",

@@ -69,6 +69,7 @@ enum class Bug : uint8_t {
   HoldersIgnored,
   HoldersNotAwaited,
   NewerHolderOverwritten,
+  LeaversFreeze,
   CheckpointAheadOfCopy,
   AgentTakesRefusalForOutage,
   ProxyTakesRefusalForOutage,

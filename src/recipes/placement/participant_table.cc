@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "foundation/base/planted.h"
+
 namespace witan::placement {
 namespace {
 
@@ -124,7 +126,8 @@ std::string ParticipantTable::reason_to_freeze(const Definition& definition) con
 std::optional<Profile> ParticipantTable::wanted_record(Member& member, const Definition& definition, Instant now) {
   if (member.record && member.record->leaving) member.left_in_order = true;
   if (member.live() != nullptr) member.left_in_order = member.live()->profile.leaving;
-  const bool is_suspended = member.left_in_order ? definition.maintenance : !frozen_.empty();
+  const bool is_orderly = member.left_in_order && !planted(Bug::LeaversFreeze);
+  const bool is_suspended = is_orderly ? definition.maintenance : !frozen_.empty();
   if (member.is_usable() || is_suspended) member.away_since.reset();
   if (member.profile() == nullptr || !member.heir.empty()) return {};
   Profile record = without_status_flags(*member.profile());

@@ -19,7 +19,7 @@ witan_module(
   DEPS services/status
        foundation/base foundation/env foundation/env/testing foundation/os core/raft core/store foundation/wire core/wal
        core/peer core/node foundation/proto client/connection api/etcd api/zookeeper api/consul simulation/verify
-  PARTS verdicts access datacenters lasting machines restores
+  PARTS verdicts access changes datacenters lasting machines restores
         ../../recipes/configuration/sim ../../recipes/messaging/sim ../../recipes/mirror/sim ../../recipes/placement/sim
         ../../recipes/tasks/sim)
 

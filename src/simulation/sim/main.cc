@@ -13,6 +13,7 @@
 #include "foundation/base/check.h"
 #include "foundation/base/json.h"
 #include "foundation/base/planted.h"
+#include "simulation/sim/changes/fleet.h"
 #include "simulation/sim/datacenters/world.h"
 #include "simulation/sim/lasting/world.h"
 #include "simulation/sim/machines/world.h"
@@ -42,6 +43,7 @@ constexpr const char* kUsage =
     "  --restores  runs worlds whose cluster is restored or recovered while its clients keep running\n"
     "  --machines  runs worlds whose machines found and repair their cluster from a cluster file\n"
     "  --lasting  runs worlds whose faults last, while a sound majority must serve all clients\n"
+    "  --changes  runs worlds whose applications change for good, and must resume their work\n"
     "  --twice N  runs every Nth world twice and compares the events of both runs\n"
     "  --trace    prints the log lines of all members\n"
     "  --json     prints one line of JSON per world\n"
@@ -70,6 +72,7 @@ constexpr Kind kKinds[] = {
     {" --restores", restores::draw_plan},
     {" --machines", machines::draw_plan},
     {" --lasting", lasting::draw_plan},
+    {" --changes", changes::draw_plan},
 };
 
 struct Options {

@@ -45,7 +45,7 @@ struct Machines {
   Duration disk_time = std::chrono::microseconds(300);  // average time of a disk operation
 };
 
-enum class Recipe : uint8_t { Messages, Tasks, Configuration, Placement, Mirror };
+enum class Recipe : uint8_t { Messages, Tasks, Configuration, Placement, Mirror, Changes };
 
 // The number of clients of each kind, and their load.
 struct Clients {
@@ -133,9 +133,10 @@ struct Plan {
   std::optional<Logins> logins;
 
   FaultRates faults;
-  Duration fault_period = seconds(20);  // then all faults end, and the cluster must recover
-  bool only_leader_churn = false;       // the only faults are failures and transfers of leaders
-  bool random_order = true;             // events of equal time run in a random order
+  Duration fault_period = seconds(20);   // then all faults end, and the cluster must recover
+  Duration rest_patience = seconds(60);  // the limit for that recovery, and for the last work of the clients
+  bool only_leader_churn = false;        // the only faults are failures and transfers of leaders
+  bool random_order = true;              // events of equal time run in a random order
 };
 
 Plan draw_plan(uint64_t seed);

@@ -9,6 +9,7 @@
 #include "foundation/base/check.h"
 #include "simulation/sim/access/clients.h"
 #include "simulation/sim/access/short_tokens.h"
+#include "simulation/sim/changes/hosts.h"
 #include "simulation/sim/nemesis.h"
 #include "simulation/sim/operator.h"
 #include "simulation/sim/spare_keeper.h"
@@ -20,7 +21,7 @@ namespace {
 
 constexpr Duration kStartPatience = seconds(60);
 constexpr Duration kAfterHealing = seconds(3);   // clients continue without faults for this time
-constexpr Duration kRestPatience = seconds(60);  // the limit for wait_for_rest()
+constexpr Duration kRestPatience = seconds(60);  // for repairs after the faults
 constexpr Duration kAfterRecovery = seconds(5);
 constexpr Duration kGoodbye = seconds(4);
 constexpr MachineId kStrangers = 999;
@@ -157,8 +158,8 @@ void World::make_workloads() {
   make(plan_.clients.znode_lock, make_znode_lock_client);
   make(plan_.clients.deaf, make_deaf_client);
   make(plan_.clients.library, make_library_client);
-  constexpr std::array kRecipeMakers = {make_messaging_client, make_task_client, make_configuration_client,
-                                        make_placement_client, make_mirror_client};
+  constexpr std::array kRecipeMakers = {make_messaging_client, make_task_client,   make_configuration_client,
+                                        make_placement_client, make_mirror_client, changes::make_process};
   make(plan_.clients.with_recipe, kRecipeMakers[static_cast<size_t>(plan_.clients.recipe)]);
   make(plan_.clients.consul_writers, make_consul_writer);
   make(plan_.clients.consul_readers, make_consul_reader);
@@ -224,7 +225,7 @@ Verdict World::run() {
   run_for(kAfterHealing);
   if (plan_.settings.consul) run_recovered();
   for (const auto& workload : workloads_) workload->stop();
-  if (auto violation = wait_for_rest(kRestPatience)) verdict.violations.push_back(std::move(*violation));
+  if (auto violation = wait_for_rest(plan_.rest_patience)) verdict.violations.push_back(std::move(*violation));
   for (const auto& workload : workloads_) workload->finish();
   observer_.examine_disks();
   const auto add = [&](std::vector<verify::Violation> more) {

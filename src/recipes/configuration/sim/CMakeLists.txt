@@ -1,5 +1,5 @@
 witan_part(
-  SOURCES client.cc record.cc
+  SOURCES application.cc client.cc record.cc
   HEADERS record.h
   TESTS worlds_test.cc
   DEPS recipes/configuration)

@@ -1,1 +1,1 @@
-witan_part(SOURCES messaging_client.cc TESTS messaging_test.cc DEPS recipes/messaging)
+witan_part(SOURCES application.cc messaging_client.cc TESTS messaging_test.cc DEPS recipes/messaging)

@@ -1,1 +1,1 @@
-witan_part(SOURCES client.cc recorded.cc HEADERS recorded.h TESTS worlds_test.cc DEPS recipes/tasks)
+witan_part(SOURCES application.cc client.cc recorded.cc HEADERS recorded.h TESTS worlds_test.cc DEPS recipes/tasks)

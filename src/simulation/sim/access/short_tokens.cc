@@ -73,6 +73,8 @@ void set_up_logins(World& world, Channel& channel) {
       grant("programs", {"/witan/mirrors/", "/witan/mirrors0"}),
       of_names("UserGrantRole", user.name, "programs"),
   };
+  const bool uses_registry = world.plan().clients.recipe == Recipe::Changes;
+  if (uses_registry) requests.push_back(grant("programs", {"/witan/", "/witan0"}));
   if (world.plan().logins->enabled_after == Duration::zero()) requests.push_back(of_names("AuthEnable"));
   auth_requests::send_all(world, channel, requests);
   world.history().program_user = user;
