@@ -77,10 +77,10 @@ class Year:
                 for each in rows(site.operator, f"get {prefix} --prefix")}
         findings = [*year_history.lost_writes(records, keys, site.taken_back),
                     *year_history.repetitions(records, site.taken_back), *year_history.wrong_holders(records)]
-        processes = [*((str(each), each.process, year_history.MARGINS) for each in site.programs),
-                     *((each.name, each.process, year_history.MEMBER_MARGINS) for each in site.members)]
-        for name, process, margins in processes:
-            now = usage(process)
+        processes = [*((str(each), each.pids()[-1], year_history.MARGINS) for each in site.programs),
+                     *((each.name, each.process.pid, year_history.MEMBER_MARGINS) for each in site.members)]
+        for name, pid, margins in processes:
+            now = usage(pid)
             findings += year_history.growth(name, self.first_usage.setdefault(name, now), now, margins)
             findings += year_history.overgrown_pools(name, now)
         assert not findings, "\n".join(findings[:10])

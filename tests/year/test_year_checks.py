@@ -56,7 +56,7 @@ def test_each_seed_has_every_event_in_an_order_of_its_own():
     assert plans[0] == plans[1] != plans[2]
     for plan in plans:
         assert set(itertools.chain(*plan)) == {year_events.upgrade, *year_events.OF_CLUSTER,
-                                               *year_events.OF_APPLICATIONS}
+                                               *year_events.OF_APPLICATIONS, year_events.scale_in_and_out}
 
 
 def test_manual_has_the_time_and_the_events_for_an_operator():

@@ -6,6 +6,7 @@ because together they could destroy the majority.
 
 import itertools
 import json
+import os
 import random
 import shutil
 import signal
@@ -13,6 +14,7 @@ import time
 
 from year_operator import await_cause, later_logs, renew, replace_older_credentials
 from year_site import PATIENCE_S, QUOTA_MIB, function_call
+from year_work import RESUME_S
 
 import releases
 from waiting import eventually
@@ -180,6 +182,27 @@ def deploy(site, rng):
             each.start()
 
 
+def scale_in_and_out(site, rng):
+    """The last host must take all work over without an operator. The others then return with new ids."""
+    stopped = [each for host in site.apps[:-1] for each in end_programs(site, host, signal.SIGTERM)]
+    begun = time.monotonic()
+
+    def works_alone():
+        for name in ("/shop/slots", "/shop/cache"):
+            status = json.loads(site.front.run(f"witan placement show {name} --json"))
+            states = [[each["state"] for each in partition["replicas"]] for partition in status["partitions"]]
+            assert not status["frozen"] and all(each == ["primary"] for each in states), status
+        done = {each["what"] for each in site.read_journal() if each["begun"] > begun}
+        assert {"lead", "fill", "schedule", "lock", "write"} <= done, done
+        return True
+
+    eventually(works_alone, RESUME_S, "one program does not take the work over", AssertionError, 2)
+    for host in site.apps[:-1]:
+        host.variables["ID"] = f"{host.name}-{rng.randrange(10**6)}"
+    for each in stopped:
+        each.start()
+
+
 def kill_programs(site, rng):
     for each in end_programs(site, mortal_host(site, rng), signal.SIGKILL):
         each.start()
@@ -200,12 +223,12 @@ def leading_host(site):
 
 
 def pause_programs(site, rng):
-    programs = site.programs_on(leading_host(site))
-    for each in programs:
-        each.process.send_signal(signal.SIGSTOP)
+    pids = [pid for each in site.programs_on(leading_host(site)) for pid in each.pids()]
+    for pid in pids:
+        os.kill(pid, signal.SIGSTOP)
     outlast_sessions(rng)
-    for each in programs:
-        each.process.send_signal(signal.SIGCONT)
+    for pid in pids:
+        os.kill(pid, signal.SIGCONT)
 
 
 def cut_off_programs(site, rng):
@@ -260,15 +283,19 @@ OF_CLUSTER = (kill_leader, cut_off_leader, outage, lose_member_disk, move_member
               recover, return_old_majority)
 OF_APPLICATIONS = (deploy, kill_programs, lose_replica_disk, pause_programs, cut_off_programs, move_edge, renew_grants,
                    withdraw_rights, fill_prefix, hang_calls)
-ROUNDS_WITH_ALL = max(1 + len(OF_CLUSTER), len(OF_APPLICATIONS))
+ROUNDS_WITH_ALL = 1 + max(1 + len(OF_CLUSTER), len(OF_APPLICATIONS))
 
 
 def rounds(seed):
-    """Yields pairs of events without end. The first ROUNDS_WITH_ALL pairs have every event."""
+    """Yields the events of each round, without end. The first ROUNDS_WITH_ALL rounds have every event."""
     rng = random.Random(seed)
 
     def shuffled(events):
         while True:
             yield from rng.sample(events, len(events))
 
-    return zip(itertools.chain([upgrade], shuffled(OF_CLUSTER)), shuffled(OF_APPLICATIONS), strict=False)
+    pairs = zip(itertools.chain([upgrade], shuffled(OF_CLUSTER)), shuffled(OF_APPLICATIONS), strict=False)
+    # The scale-in has a round of its own, because a stop during a fault of the cluster counts as a crash.
+    yield from itertools.islice(pairs, rng.randrange(1, ROUNDS_WITH_ALL))
+    yield (scale_in_and_out,)
+    yield from pairs

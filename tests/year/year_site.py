@@ -44,17 +44,17 @@ def function_call(name):
     return f"""--tag fn:jobs.{name} '{{"function":"jobs.{name}"}}'"""
 
 
-def thread_names(process):
-    for thread in pathlib.Path(f"/proc/{process.pid}/task").iterdir():
+def thread_names(pid):
+    for thread in pathlib.Path(f"/proc/{pid}/task").iterdir():
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has just ended
             yield (thread / "comm").read_text().strip()
 
 
-def usage(process):
-    status = pathlib.Path(f"/proc/{process.pid}/status").read_text()
+def usage(pid):
+    status = pathlib.Path(f"/proc/{pid}/status").read_text()
     memory_kib = int(re.search(r"RssAnon:\s*(\d+)", status)[1])
-    descriptors = len(list(pathlib.Path(f"/proc/{process.pid}/fd").iterdir()))
-    names = list(thread_names(process))
+    descriptors = len(list(pathlib.Path(f"/proc/{pid}/fd").iterdir()))
+    names = list(thread_names(pid))
     pools = {pool: names.count(pool) for pool in POOL_LIMITS}
     return {"threads": len(names) - sum(pools.values()), "descriptors": descriptors, "MiB": memory_kib // 1024} | pools
 
@@ -73,6 +73,12 @@ class Program:
     def start(self):
         with (self.host.folder / f"{self.name}.log").open("a") as log:
             self.process = self.host.popen(["bash", "-c", f"exec {self.line}"], self.variables, stdout=log, stderr=log)
+
+    def pids(self):
+        """The last process does the work, because `python -m witan worker` runs its functions in a child."""
+        pid = self.process.pid
+        children = pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
+        return [pid, *map(int, children if self.name == "functions" else ())]
 
     def log(self):
         return (self.host.folder / f"{self.name}.log").read_text(errors="replace")
@@ -131,6 +137,7 @@ class Site:
         self.operate("witan consul intention create client db")
         self.front.retry("echo 1 > price; witan config push /shop/price price")
         self.front.retry("witan placement ensure /shop/slots --partitions 3 --replicas 3")
+        self.front.retry("witan placement ensure /shop/cache --partitions 6")
         self.front.retry(f"witan task schedule /shop/jobs tick --every 3s --overlap skip {function_call('tick')}")
         (self.edge.folder / "public").mkdir()
         (self.edge.folder / "files.hcl").write_text(
@@ -148,15 +155,17 @@ class Site:
 
     def _install_application(self, host):
         name, python = host.name, {"PYTHONPATH": self.python_path}
+        host.variables["ID"] = name  # of its programs in groups, services and placements
         for program, line in {
             "application": f"{PYTHON} {PROGRAMS}/application.py {host.address}",
             "functions": f"{PYTHON} -m witan worker jobs:queue --capacity 2 --grace 2 --tag {name}",
-            "shards": f"{self.shards} shop.context --id {name} --data shards --listen {host.address}:7001",
+            "shards": f"{self.shards} shop.context --id $ID --data shards --listen {host.address}:7001",
             "work": f"witan task work /shop/commands --tag {name} --keep-trying -- tee worked",
             "follow": "witan config follow /shop/price price --keep-trying",
             "services": "witan services web --follow web.json --guard --keep-trying",
-            "group": f"witan group join /shop/echo --id {name} --listen {host.address}:7002 --keep-trying -- cat",
-            "join": f"witan placement join /shop/slots --id {name} --keep-trying -- true",
+            "group": f"witan group join /shop/echo --id $ID --listen {host.address}:7002 --keep-trying -- cat",
+            "join": "witan placement join /shop/slots --id $ID --keep-trying -- true",
+            "cache": "witan placement join /shop/cache --id $ID --keep-trying -- true",
             "observe": "witan elect /shop/speaker --observe --keep-trying",
             "agent": f"witan agent --context {name}.context --guard-services files",
             "proxy": "witan proxy -service client -upstream db:9191 -keep-trying",

@@ -68,7 +68,7 @@ class Work:
         for host in self.site.apps:
             for file in ("worked", "price"):
                 assert (host.folder / file).read_text().strip() == str(self.number), f"{file} on {host.name}"
-            assert "hello" in self.front.run(f"witan group call /shop/echo echo hello --to {host.name}")
+            assert "hello" in self.front.run(f"witan group call /shop/echo echo hello --to {host.variables['ID']}")
 
     def observers(self):
         self.front.run(f"witan elect /shop/speaker --value round-{self.number} -- sleep 0.5")
@@ -94,13 +94,13 @@ class Work:
         assert self.site.west.operator.witan("get", "/shop/mirrored/round") == str(self.number)
 
     def placements(self):
-        for name in ("/shop/slots", "/placement/counters"):
+        for name, replicas in (("/shop/slots", 2), ("/placement/counters", 2), ("/shop/cache", 0)):
             (status,) = rows(self.front, f"placement show {name}")
             give_up_lost_disk(self.site, name, status["partitions"])
             assert status["settled"] and status["ready"], f"{name}: {status['problems']}"
             for partition in status["partitions"]:
                 states = sorted(each["state"] for each in partition["replicas"])
-                assert states == ["primary", "replica", "replica"], partition
+                assert states == ["primary", *["replica"] * replicas], partition
 
     def shards(self):
         self.counters.advances(3)

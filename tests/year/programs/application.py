@@ -4,6 +4,7 @@ The program creates each long-lived object once, and repairs none. It repeats on
 """
 
 import contextlib
+import os
 import signal
 import sys
 import time
@@ -12,7 +13,7 @@ import shop
 import witan
 from journal import HOST, PAUSE_S, for_ever, new_name, record, repeat
 
-ADDRESS, PORT = sys.argv[1], 7000
+ADDRESS, PORT, ID = sys.argv[1], 7000, os.environ["ID"]
 COPIES, PERMITS = 3, 2
 HOLD_S = 0.7  # three copies then need more than PAUSE_S, so that a lock always has a waiter
 WAIT_S = 15
@@ -21,7 +22,7 @@ WAIT_S = 15
 class Copy:
     def __init__(self, client):
         self.client, self.session = client, client.session()
-        self.registration = self.session.register("shop", witan.Instance(ADDRESS, PORT, id=HOST))
+        self.registration = self.session.register("shop", witan.Instance(ADDRESS, PORT, id=ID))
         self.group = client.join_group("/shop/copies", address=HOST)
         self.price = self.session.config("/shop/price", shop.parse_price, program=HOST, timeout=None)
         self.cache = client.cache("/shop/beats/", timeout=None)
@@ -29,7 +30,7 @@ class Copy:
         self.counter = self.session.counter("/shop/counter")
         self.election = self.session.election("/shop/leader")
         self.orders = self.session.queue("/shop/orders")
-        self.node = self.session.messenger("/shop/group", id=HOST, listen=f"{ADDRESS}:{PORT}")
+        self.node = self.session.messenger("/shop/group", id=ID, listen=f"{ADDRESS}:{PORT}")
         self.node.handler("price")(lambda _: str(self.price.value))
         self.node.start()
 
