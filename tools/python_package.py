@@ -1,7 +1,9 @@
 """Builds the package of python/ against the release build: for its tests, and as a wheel with all libraries."""
 
 import os
+import platform
 import shutil
+import subprocess
 import sys
 from pathlib import Path
 
@@ -41,14 +43,16 @@ def release_build() -> Path:
     return Path(project.build_dir("release"))
 
 
-def plain_wheel(built: Path, *, stable_abi: bool = False) -> Path:
+def plain_wheel(built: Path, *, stable_abi: bool = False, sanitizer: str = "") -> Path:
     """Returns a wheel with the programs of the folder `built`, which needs the libraries of this system."""
     say("building the Python package")
-    build = BUILD / STABLE_ABI if stable_abi else BUILD
+    build = BUILD / (STABLE_ABI if stable_abi else sanitizer)
     folder, pip = build / "plain", tools(stable_abi=stable_abi) / "pip"
     shutil.rmtree(folder, ignore_errors=True)
     defined = {"WITAN_BUILT": built, "CMAKE_CXX_COMPILER": os.environ.get("CXX", "clang++-19"),
                "CMAKE_CXX_COMPILER_LAUNCHER": ROOT / "cmake" / "compile.sh"}
+    if sanitizer:
+        defined |= {"CMAKE_CXX_FLAGS": f"-fsanitize={sanitizer}", "CMAKE_CXX_FLAGS_RELEASE": "-O0 -gline-tables-only"}
     settings = [f"build-dir={build / 'cmake'}", *(f"cmake.define.{name}={value}" for name, value in defined.items())]
     flags = [f"--config-settings={setting}" for setting in settings]
     if not passes([pip, "wheel", "--no-build-isolation", "--no-deps", "--wheel-dir", folder, *flags, ROOT]):
@@ -58,11 +62,30 @@ def plain_wheel(built: Path, *, stable_abi: bool = False) -> Path:
 
 def install() -> dict[str, str]:
     """Returns the variables with which Python finds the package."""
-    wheel = plain_wheel(release_build())
-    shutil.rmtree(SITE, ignore_errors=True)
-    if not passes([tools() / "pip", "install", "--no-index", "--target", SITE, wheel]):
+    return install_wheel(plain_wheel(release_build()), SITE)
+
+
+def install_sanitized(preset: str) -> dict[str, str]:
+    """As install(), with a module and a library of the preset asan or tsan. The server is that of the release build."""
+    sanitizer = {"asan": "address", "tsan": "thread"}[preset]
+    project.build(preset, "witan_shared")
+    built = BUILD / sanitizer / "built"
+    shutil.rmtree(built, ignore_errors=True)
+    built.mkdir(parents=True)
+    shutil.copy(release_build() / "witan", built)
+    (built / "src").symlink_to(project.build_dir(preset) / "src")
+    variables = install_wheel(plain_wheel(built, sanitizer=sanitizer), BUILD / sanitizer / "site")
+    # Python itself has no sanitizer, so the runtime must be loaded first. Python also keeps memory at its exit.
+    asked = ["clang++-19", f"-print-file-name=libclang_rt.{preset}-{platform.machine()}.so"]
+    runtime = subprocess.check_output(asked, text=True).strip()
+    return variables | {"LD_PRELOAD": runtime, "PYTHONMALLOC": "malloc", "LSAN_OPTIONS": "detect_leaks=0"}
+
+
+def install_wheel(wheel: Path, site: Path) -> dict[str, str]:
+    shutil.rmtree(site, ignore_errors=True)
+    if not passes([tools() / "pip", "install", "--no-index", "--target", site, wheel]):
         raise Failed("the Python package was not installed; the reason is above")
-    return {"PYTHONPATH": str(SITE)}
+    return {"PYTHONPATH": str(site)}
 
 
 def with_libraries(wheel: Path, built: Path, folder: Path, *flags: str) -> Path:

@@ -107,6 +107,14 @@ def run_sanitized_servers(name: str | None, tally: Tally) -> None:
         suites.run_pytest("tests", tally, marked="threads and not long and not accept", preset="tsan")
 
 
+def run_sanitized_python(name: str | None, tally: Tally) -> None:
+    """The callbacks of the package cross between its threads, the GIL and the threads of the library."""
+    for preset, own in (("asan", "asan"), ("tsan", "threads")):
+        if name in (None, own):
+            variables = python_package.install_sanitized(preset)
+            suites.run_pytest("python", tally, name="test_python_contract", variables=variables)
+
+
 def run_optimised(name: str | None, tally: Tally) -> None:
     if name in (None, "unit"):
         suites.run_preset("release", None, tally)
@@ -185,6 +193,7 @@ THOROUGH = (
     Stage("scenarios under AddressSanitizer", run_sanitized_scenarios),
     Stage("ThreadSanitizer", partial(run_sanitized, "tsan")),
     Stage("servers under ThreadSanitizer", run_sanitized_servers),
+    Stage("Python's callbacks under both sanitizers", run_sanitized_python),
     Stage("more simulated worlds", run_worlds),
     Stage("deliberate bugs", run_planted),
 )

@@ -1,3 +1,4 @@
+import os
 import subprocess
 import sys
 import textwrap
@@ -5,6 +6,8 @@ import textwrap
 import pytest
 
 import witan
+
+os.environ.pop("LD_PRELOAD", None)  # the runtime of a sanitizer is for this process, and not for its servers
 
 
 @pytest.fixture

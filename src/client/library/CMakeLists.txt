@@ -32,22 +32,25 @@ if(TARGET client_library_test)
 endif()
 
 # The library for programs outside this repository. packaging/ installs it.
-if(NOT WITAN_SANITIZE)
-  add_library(witan_shared SHARED $<TARGET_OBJECTS:witan_client_library>)
-  add_library(witan::witan ALIAS witan_shared)
-  # The soname names the first release with this binary interface, so that programs of that release keep running.
-  set_target_properties(witan_shared PROPERTIES
-    OUTPUT_NAME witan EXPORT_NAME witan VERSION ${PROJECT_VERSION} SOVERSION 0.1.0 LINKER_LANGUAGE CXX)
-  target_link_libraries(witan_shared PRIVATE witan_client_library)
-  # nodelete: the library stays loaded after dlclose(), because its threads may still run.
-  target_link_options(witan_shared PRIVATE
-    -Wl,-z,nodelete -Wl,--as-needed -Wl,--no-undefined "-Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/exports.map")
-  set_target_properties(witan_shared PROPERTIES LINK_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/exports.map")
-  if(WITAN_PORTABLE)
-    target_sources(witan_shared PRIVATE old_runtime.cc)
-    target_link_options(witan_shared PRIVATE -Wl,--wrap=_ZNSt18condition_variable4waitERSt11unique_lockISt5mutexE)
-    set_source_files_properties(old_runtime.cc PROPERTIES COMPILE_OPTIONS -fno-lto) # keeps its .symver with its call
-  endif()
-  target_compile_features(witan_shared INTERFACE cxx_std_20)
-  target_include_directories(witan_shared SYSTEM INTERFACE "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>")
+add_library(witan_shared SHARED $<TARGET_OBJECTS:witan_client_library>)
+add_library(witan::witan ALIAS witan_shared)
+# The soname names the first release with this binary interface, so that programs of that release keep running.
+set_target_properties(witan_shared PROPERTIES
+  OUTPUT_NAME witan EXPORT_NAME witan VERSION ${PROJECT_VERSION} SOVERSION 0.1.0 LINKER_LANGUAGE CXX)
+target_link_libraries(witan_shared PRIVATE witan_client_library)
+# nodelete: the library stays loaded after dlclose(), because its threads may still run.
+target_link_options(witan_shared PRIVATE
+  -Wl,-z,nodelete -Wl,--as-needed "-Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/exports.map")
+set_target_properties(witan_shared PROPERTIES LINK_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/exports.map")
+if(WITAN_SANITIZE)
+  set_target_properties(witan_shared PROPERTIES EXCLUDE_FROM_ALL ON) # only the tests of the Python package need it
+else()
+  target_link_options(witan_shared PRIVATE -Wl,--no-undefined)
 endif()
+if(WITAN_PORTABLE)
+  target_sources(witan_shared PRIVATE old_runtime.cc)
+  target_link_options(witan_shared PRIVATE -Wl,--wrap=_ZNSt18condition_variable4waitERSt11unique_lockISt5mutexE)
+  set_source_files_properties(old_runtime.cc PROPERTIES COMPILE_OPTIONS -fno-lto) # keeps its .symver with its call
+endif()
+target_compile_features(witan_shared INTERFACE cxx_std_20)
+target_include_directories(witan_shared SYSTEM INTERFACE "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>")
