@@ -25,7 +25,7 @@ def test_transition_has_its_fields_and_a_role():
     up = make_transition(partition=7, origin="copy", online_holders=[primary])
     assert (up.source, up.target, up.role.partition, up.origin) == ("offline", "replica", 7, "copy")
     assert up.online_holders == [primary] and up.role.remaining > 0
-    request_stop(up.role)
+    request_stop(up)
     assert up.stop.is_set()
     with pytest.raises(witan.InvalidError, match="assigned"):
         make_transition(reason="nonsense")

@@ -47,6 +47,9 @@ def crashes():
     ctypes.string_at(0)
 if isinstance(queue._client, witan.AsyncClient):
     @queue.task
+    async def sleeps():
+        await asyncio.sleep(600)
+    @queue.task
     async def fills_pool(threads):
         await asyncio.gather(*(asyncio.to_thread(time.sleep, 600) for _ in range(threads)))
 """
@@ -138,6 +141,7 @@ def test_held_gil_or_full_pool_replaces_the_process_only_after_the_attempt(start
     full, full_worker = start("full", kind="AsyncClient")
     leaving, leaving_worker = start("exit", kind="AsyncClient")
     healthy = call(slow, "holds_gil", 8)
+    call(full, "sleeps")
     call(held, "holds_gil", 600, timeout=1), call(full, "fills_pool", 40, timeout=1)
     leaving.wait(call(leaving, "fills_pool", 1, timeout=1), 60)
     leaving_worker.process.terminate()
@@ -147,6 +151,16 @@ def test_held_gil_or_full_pool_replaces_the_process_only_after_the_attempt(start
     assert leaving_worker.wait(60) == 0 and slow.wait(healthy, 60).state == "done"
     slow_worker.process.terminate()
     assert slow_worker.wait(60) == 0
+
+
+def test_grace_also_ends_a_held_gil_and_the_threads_of_a_pool(start):
+    held, held_worker = start("held", "--grace=0")
+    pool, pool_worker = start("pool", "--grace=0", kind="AsyncClient")
+    call(held, "holds_gil", 600), call(pool, "fills_pool", 1)
+    wait_for(held_worker, "running")
+    eventually(lambda: states(pool) == [("running", 1)] and pool.wait(call(pool, "process"), 60))
+    held_worker.process.terminate(), pool_worker.process.terminate()
+    assert held_worker.wait(60) == 0 and pool_worker.wait(60) == 0
 
 
 def test_failed_import_is_repeated_only_after_a_hang(start, tmp_path):

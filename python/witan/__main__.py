@@ -145,7 +145,7 @@ def main() -> int:
     options = parse_arguments()
     parent_log = logging.Logger("witan")  # not that of getLogger(), which the user's module may set up in the child
     parent_log.addHandler(log_output(options.json))
-    board = Supervisor(parent_log).fork()
+    board = Supervisor(parent_log, options.grace).fork()
     try:
         work(options, board)
     except (UsageError, witan.Error) as error:

@@ -15,7 +15,8 @@ from typing import Any, NamedTuple
 
 from witan import _children
 from witan._handlers import log
-from witan._worker_board import BEAT_S, Board
+from witan._watched_pool import WatchedPool
+from witan._worker_board import BEAT_S, Board, Phase
 from witan.attempts import Task
 
 _IDLE_GIL_S = 60  # other code of the module may hold the GIL this long while no function runs
@@ -40,8 +41,7 @@ class Heartbeat:
         self._calls: dict[Task[Any], _Call] = {}
         self._loop: asyncio.AbstractEventLoop | None = None
         self._loop_probe: threading.Event | None = None  # set when the loop has run
-        self._pool_probe: threading.Event | None = None  # set when the pool had a free thread
-        self._ahead_in_pool: list[Task[Any]] = []  # the attempts that were running when that probe was sent
+        self._pool = WatchedPool()
         # The latest timeout among the cancelled calls, whose threads may still run in the pool.
         self._leftovers_end: float | None = None
         self._exits = False
@@ -58,7 +58,8 @@ class Heartbeat:
             self._calls[attempt] = call
             self._board.deadline = self._deadline()
         try:
-            yield
+            with self._pool.for_one_call():
+                yield
         except asyncio.CancelledError:
             self._leftovers_end = max(self._leftovers_end or 0, call.end())
             raise
@@ -68,6 +69,7 @@ class Heartbeat:
 
     async def watch_loop_during(self, work: Awaitable[None]) -> None:
         self._loop = asyncio.get_running_loop()
+        self._loop.set_default_executor(self._pool)
         try:
             await work
         finally:
@@ -83,13 +85,14 @@ class Heartbeat:
         while not self._board.must_leave:
             with self._lock:
                 self._board.deadline = self._deadline()
-                self._send_probes()
+                self._send_probe()
             stopping_s += BEAT_S if self._board.stops else 0
             if stopping_s == _QUIET_STOP_S and self._calls:
                 log.warning("waiting for running functions; a second signal ends them, and --grace limits this wait")
             time.sleep(BEAT_S)
-        self._stop_worker()
-        time.sleep(_STOP_S)
+        if self._board.phase < Phase.HANGS:
+            self._stop_worker()
+            time.sleep(_STOP_S)
         _children.end_all_clients()
         for stream in (sys.stdout, sys.stderr):
             with contextlib.suppress(Exception):
@@ -99,7 +102,7 @@ class Heartbeat:
     def _deadline(self) -> float:
         if self._exits:  # Python waits for the threads of pools. Other exit handlers may take any time.
             return math.inf if self._leftovers_end is None else self._leftovers_end
-        return min(self._deadline_of_gil(), self._deadline_of_loop(), self._deadline_of_pool())
+        return 0 if self._pool.is_clogged() else min(self._deadline_of_gil(), self._deadline_of_loop())
 
     def _deadline_of_gil(self) -> float:
         """Any running function may be the one that takes the GIL."""
@@ -114,23 +117,8 @@ class Heartbeat:
         suspects = [call for call in self._calls.values() if call.caller is blocking] or self._calls.values()
         return min((call.end() for call in suspects), default=math.inf)
 
-    def _deadline_of_pool(self) -> float:
-        """The pool takes its work in order. So if the calls before the probe have ended, only leftovers fill it."""
-        if self._pool_probe is None or self._pool_probe.is_set():
-            return math.inf
-        return max((self._calls[each].end() for each in self._ahead_in_pool if each in self._calls), default=0)
-
-    def _send_probes(self) -> None:
+    def _send_probe(self) -> None:
         if self._loop is None or self._exits or (self._loop_probe is not None and not self._loop_probe.is_set()):
             return
         self._loop_probe = threading.Event()
-        self._loop.call_soon_threadsafe(self._on_loop, self._loop, self._loop_probe)
-
-    def _on_loop(self, loop: asyncio.AbstractEventLoop, probe: threading.Event) -> None:
-        probe.set()
-        if self._leftovers_end is None or (self._pool_probe is not None and not self._pool_probe.is_set()):
-            return
-        with self._lock, contextlib.suppress(RuntimeError):  # the pool was shut down
-            has_run = threading.Event()
-            loop.run_in_executor(None, has_run.set)
-            self._ahead_in_pool, self._pool_probe = list(self._calls), has_run
+        self._loop.call_soon_threadsafe(self._loop_probe.set)

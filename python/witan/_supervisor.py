@@ -8,6 +8,7 @@ otherwise ends as its child does.
 import contextlib
 import importlib
 import logging
+import math
 import os
 import pathlib
 import resource
@@ -26,13 +27,16 @@ _SI_KERNEL = 0x80  # the origin of a terminal's signal, which the child has got,
 # A wrapper, such as sudo or timeout, passes on a signal that the worker has also got as a member of the process group.
 _ECHO_S = 1
 _HANGS_AFTER_S = 5  # as in the library
+_HEAD_START_S = 1  # a child that is not blocked ends its functions itself, and says why
 _LEAVE_S = 3  # the child waits a second for its stop to reach the cluster, and a second for the end of its sessions
 _LONGEST_PAUSE_S = 30  # between two failed imports
 
 
 class Supervisor:
-    def __init__(self, log: logging.Logger) -> None:
+    def __init__(self, log: logging.Logger, grace_s: float | None) -> None:
         self._log = log
+        self._grace_s = math.inf if grace_s is None else grace_s
+        self._grace_ends = math.inf
         self._child = 0
         self._board = Board()
         self._first_signal: int | None = None
@@ -79,10 +83,20 @@ class Supervisor:
                 return self._end_hanging_child()
             arrived = signal.sigtimedwait(_AWAITED, BEAT_S)
             if arrived is None:
-                late_beats = late_beats + 1 if time.monotonic() > self._board.deadline else 0
+                late_beats = late_beats + 1 if time.monotonic() > self._deadline() else 0
             elif arrived.si_signo in _PASSED_ON:
                 self._on_signal(arrived)
         return code
+
+    def _deadline(self) -> float:
+        """The grace limits only functions. A child without a deadline runs its import or its exit handlers."""
+        if self._board.stops and self._grace_ends == math.inf:  # the signal has reached only the child
+            self._begin_grace()
+        deadline = self._board.deadline
+        return deadline if deadline == math.inf else min(deadline, self._grace_ends)
+
+    def _begin_grace(self) -> None:
+        self._grace_ends = time.monotonic() + self._grace_s + _HEAD_START_S
 
     def _reap(self) -> int | None:
         """Returns the child's code if it has ended. Also reaps the orphans that a container's first process gets."""
@@ -102,6 +116,7 @@ class Supervisor:
             return
         if number in STOP_SIGNALS:
             self._first_signal, self._echo_ends = number, time.monotonic() + _ECHO_S
+            self._begin_grace()
         if arrived.si_code != _SI_KERNEL:
             os.kill(self._child, number)
 

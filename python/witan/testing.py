@@ -107,9 +107,9 @@ def make_transition(
     return _transition_of(Blocking() if session is None else session._mode, native, has_data=True)
 
 
-def request_stop(sample: Task[Any] | Role[Any]) -> None:
-    """Sets `stop` of a constructed task, or of a role and its transition, as an orderly hand-over does."""
-    inner_of(sample).request_stop()
+def request_stop(sample: Task[Any] | Transition[Any] | Role[Any]) -> None:
+    """Sets `stop` of a constructed task, or of a transition and its role, as an orderly hand-over does."""
+    inner_of(sample.role if isinstance(sample, Transition) else sample).request_stop()
 
 
 def running(task: Task[Any]) -> contextlib.AbstractContextManager[None]:
