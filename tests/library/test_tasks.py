@@ -132,6 +132,7 @@ def test_task_whose_processes_were_killed_has_a_warning(queue):
     queue("wait")
     tasks = queue.tasks()
     assert not tasks["brief"].get("error") and tasks["endless"]["error"].startswith("warning: processes")
+    assert b"warning: processes" in queue("wait", "endless").stderr
 
 
 def test_schedule_ticks_and_retention_deletes_all_keys(queue):

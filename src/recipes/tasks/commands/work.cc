@@ -88,7 +88,7 @@ class TaskProgram {
                      .linger_end = library::timeout_of(task) - kRoomBeforeTimeout});
     if (!job && job.error().code != Code::Exhausted) return give_up(task, job.error());
     const std::string_view warning = job && job->killed_leftovers ? kLeftoversKilled : "";
-    if (!warning.empty()) library::set_warning(task, fmt::format("warning: {}", warning));
+    if (!warning.empty()) library::set_warning(task, fmt::format("{}{}", kTaskWarning, warning));
     // Another attempt would write too much again.
     Result<std::string> outcome = job ? conclude(task, *std::move(job)) : fail_without_retry(job.error().message);
     report(task, outcome ? "" : outcome.error().message, warning);
