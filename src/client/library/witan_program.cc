@@ -56,6 +56,7 @@ pid_t start_witan(std::vector<std::string> arguments, const std::string& log,
   if (process != 0) return process;
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   const int out = ::open(log.c_str(), O_CREAT | O_WRONLY | O_APPEND, 0600);
+  if (out < 0) ::_exit(126);
   ::dup2(out, STDOUT_FILENO);
   ::dup2(out, STDERR_FILENO);
   ::close_range(STDERR_FILENO + 1, ~0U, 0);  // the sockets of the program must close when the program closes them

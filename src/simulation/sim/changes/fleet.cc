@@ -71,7 +71,7 @@ std::string Fleet::missing_work(const verify::Truth& truth) const {
   std::set<std::string> running;
   for (const auto& [id, program] : programs) running.insert(id);
   for (const auto& [id, program] : programs) {
-    if (const std::string lacks = program->missing(running); !lacks.empty()) return id + " " + lacks;
+    if (const std::string lacks = program->missing(running); !lacks.empty()) return fmt::format("{} {}", id, lacks);
   }
   return application->missing(truth, programs.size());
 }

@@ -23,6 +23,7 @@ Objection expect_at(Deployment& deployment, Site& site, const Expectation& expec
   const auto examinees = [&] {
     deployment.start_members();
     std::vector<Examinee> all;
+    all.reserve(site.members.size());
     for (Member& member : site.members) all.push_back(member.examinee());
     return all;
   };

@@ -229,6 +229,7 @@ class World::Impl {
   void expect(const Expectation& expected, Duration patience) {
     const auto examinees = [this] {
       std::vector<Examinee> all;
+      all.reserve(running_.size());
       for (Member* const member : running_) all.push_back(member->examinee());
       return all;
     };
