@@ -130,10 +130,10 @@ class Participants final : public Application {
     placement::Board board(farm_.keys, farm_.definition);
     for (const verify::KeyVersion& kv : keys_below(truth, farm_.keys.all())) {
       const client::KeyValue stored{.key = kv.key,
-                                    .value = kv.version.value,
                                     .create_revision = kv.version.create_revision,
                                     .mod_revision = kv.version.mod_revision,
                                     .version = kv.version.version,
+                                    .value = kv.version.value,
                                     .lease = kv.version.lease};
       board.apply({.kv = stored, .prev_kv = {}}).value();
     }
