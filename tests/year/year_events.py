@@ -185,14 +185,14 @@ def deploy(site, rng):
 def scale_in_and_out(site, rng):
     """The last host must take all work over without an operator. The others then return with new ids."""
     stopped = [each for host in site.apps[:-1] for each in end_programs(site, host, signal.SIGTERM)]
-    begun = time.monotonic()
+    alone_since = time.monotonic()
 
     def works_alone():
         for name in ("/shop/slots", "/shop/cache"):
             status = json.loads(site.front.run(f"witan placement show {name} --json"))
             states = [[each["state"] for each in partition["replicas"]] for partition in status["partitions"]]
             assert not status["frozen"] and all(each == ["primary"] for each in states), status
-        done = {each["what"] for each in site.read_journal() if each["begun"] > begun}
+        done = {each["what"] for each in site.read_journal() if each["ended"] > alone_since}
         assert {"lead", "fill", "schedule", "lock", "write"} <= done, done
         return True
 

@@ -20,8 +20,10 @@ QUOTA_EXCEEDED = -125
 
 def use_etcd(begun):
     key = f"/legacy/writes/{new_name()}"
-    subprocess.run(["etcdctl", "lock", "--ttl=10", "/legacy/etcd-lock", "etcdctl", "put", key, "x"], timeout=WAIT_S,
-                   check=True, capture_output=True)
+    # SIGTERM lets etcdctl leave the queue. The key of a killed waiter would make the next waiter time out, for ever.
+    limited = ["timeout", "--foreground", "--kill-after=5", str(WAIT_S), "etcdctl"]
+    subprocess.run([*limited, "lock", "--ttl=10", "/legacy/etcd-lock", "etcdctl", "put", key, "x"], check=True,
+                   capture_output=True)
     record("etcd", begun, key=key)
     time.sleep(3)  # two processes with their handshakes cost as much as all other clients
 
