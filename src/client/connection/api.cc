@@ -206,6 +206,7 @@ void Api::start(std::string_view path, const Request& request, Kind kind, Durati
   writing_ += counted;
   call.done = [this, counted, done = std::move(done)](Result<std::string> bytes) mutable {
     writing_ -= counted;
+    has_last_call_failed_ = !bytes;
     if (!bytes) return done(std::unexpected(std::move(bytes).error()));
     Response response;
     // A valid response is never empty, because each response has a header.

@@ -116,6 +116,8 @@ class Api {
   WatchStream& watch_stream() const { return *watch_stream_; }  // used by Watch
   Login* login() const { return login_.get(); }                 // null without a user
   Troubles& troubles() { return troubles_; }
+  // Tells a program with several clusters which one its error comes from.
+  bool has_last_call_failed() const { return has_last_call_failed_; }
   Resumption& resumption() { return resumption_; }
   Releases& releases() { return releases_; }
   // The highest revision in any response so far. A state with a lower revision is stale.
@@ -208,6 +210,7 @@ class Api {
   uint64_t fixed_tokens_ = 0;  // the number of fixed_token_
   SecretSource token_source_;  // null with login_
   Troubles troubles_{loop_};
+  bool has_last_call_failed_ = false;
   Resumption resumption_;
   const std::unique_ptr<WatchStream> watch_stream_;
   Releases releases_{loop_};

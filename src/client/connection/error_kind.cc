@@ -27,6 +27,7 @@ constexpr ErrorText kErrorTexts[] = {
     {ErrorKind::PrefixMemoryFull, "witan: database space exceeded", "raise --memory)"},
     {ErrorKind::PrefixFull, "witan: database space exceeded"},
     {ErrorKind::Compacted, "etcdserver: mvcc: required revision has been compacted"},
+    {ErrorKind::WritesHeld, "writes are held after a restore"},
 
     // The service witan.History has its own texts.
     {ErrorKind::PrefixMemoryFull, "a prefix is full: ", "raise --memory)"},
@@ -41,6 +42,11 @@ constexpr ErrorText kErrorTexts[] = {
     {ErrorKind::NoCredentials, "auth: user name is empty"},
     {ErrorKind::InvalidToken, "etcdserver: invalid auth token"},
     {ErrorKind::InvalidToken, "auth: invalid auth token"},
+    {ErrorKind::OutdatedLogin, "etcdserver: revision of auth store is old"},
+    {ErrorKind::OutdatedLogin, "auth: revision in header is old"},
+    {ErrorKind::OutdatedLogin, "witan: access control was switched on; open the stream again with credentials"},
+    {ErrorKind::NoCredentials, "it needs a user"},  // from the commands that ask all members
+    {ErrorKind::NeedsTls, "This port needs TLS"},
 
     {ErrorKind::AuthNotEnabled, "etcdserver: authentication is not enabled"},
     {ErrorKind::RootUserMissing, "etcdserver: root user does not exist"},

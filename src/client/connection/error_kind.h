@@ -24,12 +24,15 @@ enum class ErrorKind : uint8_t {
   PrefixFull,        // the quota of a prefix for keys or bytes
   PrefixMemoryFull,  // the quota of a prefix for memory, which includes the history
   Compacted,
+  WritesHeld,  // after a restore
 
   // The caller
   PermissionDenied,
   AuthenticationFailed,
   NoCredentials,
   InvalidToken,
+  OutdatedLogin,  // users or rights have changed since the login
+  NeedsTls,
 
   // Users and roles
   AuthNotEnabled,

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "client/connection/api.h"
+#include "client/connection/error_kind.h"
 #include "client/connection/messages.h"
 
 namespace witan::client {
@@ -19,14 +20,6 @@ constexpr Duration kLoginTimeout = seconds(5);  // a server needs a tenth of a s
 constexpr std::string_view kNotEnabled = "etcdserver: authentication is not enabled";
 constexpr std::string_view kNoPassword = "auth: authentication failed, password was given for no password user";
 constexpr std::string_view kWrongPassword = "etcdserver: authentication failed, invalid user ID or password";
-constexpr std::string_view kDenied = "etcdserver: permission denied";
-constexpr std::string_view kRefusals[] = {
-    "etcdserver: invalid auth token",
-    "etcdserver: revision of auth store is old",
-    "etcdserver: user name is empty",
-    "auth: revision in header is old",  // older versions of etcd do not translate this error
-    "witan: access control was switched on; open the stream again with credentials",
-};
 
 }  // namespace
 
@@ -100,16 +93,15 @@ void Login::end_wait(uint64_t wait, Result<> result) {
   if (!node.empty()) node.mapped()(std::move(result));
 }
 
-// The reason of a cancelled watch has the prefix "rpc error: code = ... desc = ".
 bool Login::is_refusal(const Error& error) {
-  return std::ranges::any_of(kRefusals, [&](std::string_view text) { return error.message.ends_with(text); });
+  const ErrorKind kind = error_kind(error);
+  return kind == ErrorKind::InvalidToken || kind == ErrorKind::OutdatedLogin || kind == ErrorKind::NoCredentials;
 }
 
-bool Login::is_denial(const Error& error) { return error.message.ends_with(kDenied); }
+bool Login::is_denial(const Error& error) { return error_kind(error) == ErrorKind::PermissionDenied; }
 
 bool Login::is_loss_of_access(const Error& error) {
-  const auto has = [&](std::string_view text) { return error.message.contains(text); };
-  return has(kDenied) || has(kWrongPassword) || has(kNoPassword) || std::ranges::any_of(kRefusals, has);
+  return is_refusal(error) || is_denial(error) || error_kind(error) == ErrorKind::AuthenticationFailed;
 }
 
 void Login::on_refused(uint64_t token) {

@@ -351,7 +351,7 @@ void Registration::Writer::on_error(const Error& error) {
   } else if (may_change_node(error)) {
     set_node(default_node_);  // both nodes were denied, and later rights may cover either
     answer_up_to(wanted_, error);
-  } else if (error.message.contains("permission denied") && !service_.has_private_node()) {
+  } else if (error_kind(error) == ErrorKind::PermissionDenied && !service_.has_private_node()) {
     const std::string advice = fmt::format("with the rights on one service, the node must begin with {}{}",
                                            service_.name, registry::kPrivateNodeMark);
     answer_up_to(wanted_, fail(error.code, fmt::format("{}; {}", error.message, advice)));

@@ -22,7 +22,10 @@ int fail_with(const ClientCommand& command, std::string_view task, const Error& 
 // The same for tasks that change nothing, so that their repetition does no harm.
 int fail_reading(const ClientCommand& command, std::string_view task, Error error);
 
-// Both again, for tasks on a thing that the user has named: they return kMissing if the thing does not exist.
+// The same for tasks that also use an object storage, whose errors name their URL and get no advice.
+int fail_with_storage(const ClientCommand& command, std::string_view task, const Error& error);
+
+// The first two again, for tasks on a thing that the user has named: they return kMissing if the thing does not exist.
 inline int fail_with_named(const ClientCommand& command, std::string_view task, const Error& error) {
   const int exit_code = fail_with(command, task, error);
   return error.code == Code::NotFound ? kMissing : exit_code;

@@ -38,10 +38,9 @@ std::string how_to_connect(const Connection& connection) {
 constexpr const char* kHowToLogIn = "\n--user NAME:PASSWORD names a user of the cluster.";
 
 std::string advice_for(const Connection& connection, const Error& error) {
-  if (error.message.contains("s3://")) return {};  // the cluster is not the cause
+  const client::ErrorKind kind = client::error_kind(error);
   std::string refusal = advice_for_refusal(connection, error);
-  if (client::error_kind(error) == client::ErrorKind::PermissionDenied ||
-      error.message.ends_with("permission denied")) {
+  if (kind == client::ErrorKind::PermissionDenied) {
     if (error.message.ends_with("has newer credentials")) return "\nGet current credentials from `witan grant`.";
     if (connection.context) return "\nAn administrator adds rights with `witan grant`.";
     const std::string_view log_in = connection.options.user.empty() ? kHowToLogIn : "";
@@ -50,7 +49,7 @@ std::string advice_for(const Connection& connection, const Error& error) {
         log_in);
   }
   if (!refusal.empty()) return refusal;
-  if (error.message.contains("`witan quota list`") || error.message.contains("held after a restore")) return {};
+  if (client::is_prefix_quota(kind) || kind == client::ErrorKind::WritesHeld) return {};
   switch (error.code) {
     case Code::Unavailable:
       return how_to_connect(connection) + "\nMembers also cannot answer while most of the cluster is down.";
@@ -94,6 +93,10 @@ int fail_with(const ClientCommand& command, std::string_view task, const Error& 
 int fail_reading(const ClientCommand& command, std::string_view task, Error error) {
   if (error.code == Code::Timeout || error.code == Code::Unknown) error.code = Code::Unavailable;
   return fail_with(command, task, error);
+}
+
+int fail_with_storage(const ClientCommand& command, std::string_view task, const Error& error) {
+  return error.message.contains("s3://") ? fail_without_advice(task, error) : fail_reading(command, task, error);
 }
 
 Result<> find_server(const Client& client) {

@@ -91,14 +91,9 @@ std::string advice_for_refusal(const Connection& connection, const Error& error,
   const unsigned status = http::consul_status(error);
   if (connection.context && env::is_tls_rejection(error.message) && error.message.contains("hostname mismatch"))
     return "\nIf the seeds of the cluster have changed, start the members with the old name in --cert-hosts.";
-  if (env::is_tls_rejection(error.message) || error.message.contains("(This port needs TLS")) {
-    return advice_for_tls(connection, words);
-  }
   const client::ErrorKind kind = client::error_kind(error);
-  // Commands that ask all members, such as `witan status`, report a missing user with this text.
-  if (kind == NoCredentials || error.message.contains("it needs a user")) {
-    return advice_for_missing_user(connection, words);
-  }
+  if (env::is_tls_rejection(error.message) || kind == NeedsTls) return advice_for_tls(connection, words);
+  if (kind == NoCredentials) return advice_for_missing_user(connection, words);
   // A longer text is about a requested token or policy, and not about the caller's token.
   const bool is_unknown_to_consul = error.message.ends_with("403 (ACL not found)");
   if (kind == AuthenticationFailed || kind == InvalidToken || is_unknown_to_consul) {

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "client/connection/error_kind.h"
 #include "foundation/env/shared_name.h"
 #include "foundation/env/tls_rejection.h"
 #include "foundation/os/name_service.h"
@@ -87,8 +88,10 @@ Answer decode_reply(const env::Address& address, const ServerReply& reply) {
   etcdserverpb::StatusResponse response;
   etcdserverpb::MemberListResponse list;
   if (!parse(reply.answers[kStatus], response, status.error)) {
-    const bool lacks_user = status.error.ends_with("user name is empty") || status.error.ends_with("permission denied");
-    status.refuses_caller = lacks_user || status.error.ends_with("invalid auth token");
+    using enum client::ErrorKind;
+    const client::ErrorKind kind = client::error_kind(status.error);
+    const bool lacks_user = kind == NoCredentials || kind == PermissionDenied;
+    status.refuses_caller = lacks_user || kind == InvalidToken;
     if (lacks_user) status.error = "it needs a user: use --user, --token, or the certificate of a user";
     return out;
   }

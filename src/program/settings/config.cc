@@ -733,10 +733,9 @@ Result<> check(Config& config) {
   TRY(api::consul::check_definitions(config.consul.options));
   // Thesis 9.2. etcd requires the same factor: below it, normal network jitter causes elections.
   if (config.election < 5 * config.heartbeat) {
-    return fail(
-        Code::Invalid,
-        fmt::format("--election-ms {} is too short for --heartbeat-ms {}: it must be at least five times as long",
-                    config.election / milliseconds(1), config.heartbeat / milliseconds(1)));
+    return fail(Code::Invalid, fmt::format("{} {} is too short for {} {}: it must be at least five times as long",
+                                           config.election_flag, config.election / milliseconds(1),
+                                           config.heartbeat_flag, config.heartbeat / milliseconds(1)));
   }
   warn_of_idle_settings(config);
   if (config.initial_cluster.empty())

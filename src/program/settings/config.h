@@ -188,6 +188,8 @@ struct Config {
   std::optional<std::string> initial_cluster_token;  // none: a new cluster uses witan-cluster
   Duration heartbeat = milliseconds(100);
   Duration election = milliseconds(1000);
+  std::string_view heartbeat_flag = "--heartbeat-ms";  // these two: the names in the dialect of the settings
+  std::string_view election_flag = "--election-ms";
   uint64_t snapshot_entries = 1'000'000;
   uint64_t snapshot_bytes = 0;               // 0: 64 MiB, or more for a large state
   std::optional<unsigned> api_threads;       // none: depends on the machine; 0: use the node's thread

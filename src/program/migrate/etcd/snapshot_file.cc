@@ -52,7 +52,7 @@ Result<SnapshotFile> open_snapshot(env::File& file, Checksum checksum, const OnP
   if (!has_checksum && checksum == Checksum::Required) {
     if (size % kSector != 0) return damaged_at(size, "the file ends without a whole checksum");
     return fail(Code::Invalid, fmt::format("at byte {}: the file ends without a checksum: it is truncated, or a copy "
-                                           "of member/snap/db, which needs --skip-hash-check",
+                                           "of member/snap/db, which needs `witan import etcd --skip-hash-check`",
                                            size));
   }
   const uint64_t end = size - (has_checksum ? kChecksumBytes : 0);

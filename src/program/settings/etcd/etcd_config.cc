@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include <absl/strings/str_replace.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -252,11 +251,10 @@ Result<Config> read_etcd_config(const GoFlags& flags, const ConfigSources& sourc
   TRY(apply_environment(config, sources));
   TRY(read_named_files(config, sources));
   adopt_listed_address(config, sources);
-  if (const Result<> valid = check(config); !valid) {
-    TRY(sources.refusals.note(
-        fail(Code::Invalid, absl::StrReplaceAll(valid.error().message, {{"--election-ms", "--election-timeout"},
-                                                                        {"--heartbeat-ms", "--heartbeat-interval"}}))));
-  }
+  config.heartbeat_flag = "--heartbeat-interval";
+  config.election_flag = "--election-timeout";
+  if (const Result<> valid = check(config); !valid)
+    TRY(sources.refusals.note(fail(Code::Invalid, valid.error().message)));
   TRY(check_exposure(config));
   return config;
 }
