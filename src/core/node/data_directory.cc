@@ -10,6 +10,7 @@
 
 #include "core/node/bootstrap.h"
 #include "core/node/membership.h"
+#include "core/node/standing.h"
 #include "core/node/state/replay_check.h"
 #include "core/node/state/snapshots.h"
 #include "core/store/snapshot.h"
@@ -168,7 +169,7 @@ Result<> check_unfinished_change(env::Disk& disk, const std::string& data_dir) {
   if (!names) return {};  // the next access to the directory reports the error
   const auto has = [&](std::string_view name) { return std::ranges::find(*names, name) != names->end(); };
   if (has(file_of(Change::Recover))) {
-    return fail(Code::Refused, fmt::format("`witan recover` did not finish in {}: run it again", data_dir));
+    return fail(Code::Refused, describe(Standing::Interrupted, {}, data_dir) + ": run it again");
   }
   if (!has(file_of(Change::Restore)) || has("identity")) return {};
   return fail(Code::Refused,

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/node/standing.h"
 #include "foundation/base/coding.h"
 #include "foundation/base/crc32c.h"
 #include "foundation/env/replace_file.h"
@@ -87,16 +88,18 @@ Result<> write_identity(env::Disk& disk, const std::string& directory, const Ide
 
 Error removed_error(const Identity& identity, const std::string& directory) {
   return Error{Code::Refused,
-               fmt::format("member {:x} ({}) was removed from cluster {:x} and cannot run any more. To add it again, "
-                           "move its data directory {} away, add it with `witan member add {} --peer-urls=...`, and "
-                           "start it with --initial-cluster-state existing; --join replaces the last two steps",
-                           identity.member.value, identity.name, identity.cluster_id, directory, identity.name)};
+               fmt::format("{} and cannot run any more. To add it again, move its data directory {} away, add it with "
+                           "`witan member add {} --peer-urls=...`, and start it with --initial-cluster-state existing; "
+                           "--join replaces the last two steps",
+                           describe(Standing::Removed, identity, directory), directory, identity.name)};
 }
 
 Result<> check_owner(const Identity& identity, const std::string& directory, const std::string& name,
                      const std::optional<std::string>& token) {
-  if (identity.removed) return std::unexpected(removed_error(identity, directory));
-  if (!identity.broken.empty()) return fail(Code::Corrupt, "an earlier start has found that " + identity.broken);
+  // The marks of a copy and of a replaced cluster can end, so StartCheck waits there.
+  const Standing standing = standing_of(identity);
+  if (standing == Standing::Removed) return removed_error(identity, directory);
+  if (standing == Standing::RolledBack) return fail(Code::Corrupt, describe(standing, identity, directory));
   if (!identity.name.empty() && identity.name != name) {
     return fail(Code::Invalid, fmt::format("the data directory {} belongs to member {}, not to {}: start with --name "
                                            "{} (consul agent: -node), or with another --data-dir",

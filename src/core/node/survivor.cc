@@ -8,6 +8,7 @@
 
 #include "core/node/first_level.h"
 #include "core/node/membership.h"
+#include "core/node/standing.h"
 #include "core/node/state/snapshots.h"
 #include "core/wal/recovery.h"
 #include "core/wal/snapshot_files.h"
@@ -132,6 +133,10 @@ Result<Identity> identity_of_member(const std::string& data_dir, const DiskConte
   return std::move(*identity);
 }
 
+Standing standing_in(const std::string& data_dir, const DiskContext& context, const Identity& identity) {
+  return standing_of(identity, !check_unfinished_change(context.disk, data_dir));
+}
+
 // The configuration that follows `before`, with `self` as the only member.
 raft::Configuration single_member(const raft::Configuration& before, const raft::Member& self, WallTime now) {
   raft::Configuration after = before;
@@ -157,6 +162,7 @@ Result<Survivor> read_survivor(const std::string& data_dir, const DiskContext& c
   Identity identity = TRY(identity_of_member(data_dir, context));
   Survivor survivor;
   survivor.lock = TRY(lock_directory(options, context.disk));
+  survivor.warning = warning_about_data(standing_in(data_dir, context, identity), identity, data_dir);
   survivor.identity = std::move(identity);
   TRY(read_state(options, context, MemberProcess::Stopped, survivor));
   return survivor;
@@ -165,7 +171,8 @@ Result<Survivor> read_survivor(const std::string& data_dir, const DiskContext& c
 Result<StateCopy> copy_state(const std::string& data_dir, const DiskContext& context, MemberProcess process) {
   Survivor member;
   member.identity = TRY(identity_of_member(data_dir, context));
-  if (member.identity.removed) return removed_error(member.identity, data_dir);
+  if (standing_of(member.identity) == Standing::Removed) return removed_error(member.identity, data_dir);
+  member.warning = warning_about_data(standing_in(data_dir, context, member.identity), member.identity, data_dir);
   const auto applied = read_applied_state(context.disk, data_dir, member.identity.cluster_id);
   TRY(read_state(in_directory(data_dir), context, process, member));
   if (applied && member.last_index < applied->index) {
@@ -174,7 +181,7 @@ Result<StateCopy> copy_state(const std::string& data_dir, const DiskContext& con
   }
   // A joiner that has received no entry yet has no list of members.
   const bool is_alone = member.configuration.is_voter(member.identity.member) && !has_other_voters(member);
-  return StateCopy{std::move(member.store), member.identity.cluster_id, !is_alone, member.unconfirmed};
+  return StateCopy{std::move(member.store), member.identity.cluster_id, !is_alone, member.unconfirmed, member.warning};
 }
 
 Result<Identity> create_cluster_from_survivor(const std::string& data_dir, const DiskContext& context,

@@ -17,6 +17,7 @@ namespace witan::node {
 struct Survivor {
   std::unique_ptr<env::DirectoryLock> lock;
   Identity identity;
+  std::string warning;                // about a mark of the directory (standing.h); empty: none
   raft::HardState hard_state;         // `commit` may be lower than what the cluster has committed
   raft::Term last_term;               // of the last entry
   raft::Index last_index;             // of the last entry
@@ -38,7 +39,8 @@ struct StateCopy {
   std::unique_ptr<store::Store> store;
   uint64_t cluster_id = 0;
   bool has_other_voters = false;  // which may have committed entries that this member lacks
-  uint64_t unconfirmed = 0;       // as in Survivor
+  uint64_t unconfirmed = 0;       // these two: as in Survivor
+  std::string warning{};
 };
 
 // Reads the state of a member without its lock. The commit index on disk lags behind the acknowledged writes, so the
@@ -48,10 +50,10 @@ struct StateCopy {
 Result<StateCopy> copy_state(const std::string& data_dir, const DiskContext& context, MemberProcess process);
 
 // Makes the member the only voter of a new cluster with a new id, on the state that was read. The other members are
-// recorded as removed, and both clusters refuse connections of each other. After an error the directory is unchanged.
-// After a crash during the call, a start refuses the directory, and repeating the call completes the recovery.
-// `revision_bump`, `plan`: see Store::begin_cluster(). Errors: Refused (the member was removed), Invalid (the bump),
-// Io.
+// recorded as removed, all marks of the directory end, and both clusters refuse connections of each other. After an
+// error the directory is unchanged. After a crash during the call, a start refuses the directory, and repeating the
+// call completes the recovery. `revision_bump`, `plan`: see Store::begin_cluster(). Errors: Refused (the member was
+// removed), Invalid (the bump), Io.
 Result<Identity> create_cluster_from_survivor(const std::string& data_dir, const DiskContext& context,
                                               Survivor survivor, int64_t revision_bump,
                                               const store::RestorePlan& plan = {});

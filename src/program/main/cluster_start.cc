@@ -5,7 +5,6 @@
 #include <string>
 #include <utility>
 
-#include <absl/strings/str_replace.h>
 #include <fmt/format.h>
 
 #include "core/node/founding/origin.h"
@@ -79,6 +78,7 @@ Result<> recover_at_start(const config::Config& config, const node::Identity& id
   if (identity.removed)
     return fail(Code::Invalid, "--recover names a removed member, whose data is old: name another one");
   node::Survivor survivor = TRY(node::read_survivor(config.data_dir, context, config.written_at));
+  if (!survivor.warning.empty()) log.warn("{}", survivor.warning);
   const store::Revision revision = survivor.store->revision();
   const OldClientPlan plan = plan_for_old_clients(*survivor.store, 0, {true, cluster.hold_writes}, {});
   const node::Identity recovered = TRY(node::create_cluster_from_survivor(config.data_dir, context, std::move(survivor),
@@ -104,12 +104,10 @@ Result<BackupReader> backup_reader_of(const config::Config& config) {
     os::Disk disk;
     const auto log = os::make_log_sink({.format = restore.target->log_format, .level = restore.target->log_level});
     Result<node::Backup> backup = read_for_founding(restore, disk, Logger(log.get(), "founding"));
-    if (!backup) {
-      absl::StrReplaceAll({{"--key-file", "--restore-key-file"},
-                           {"--to", "--restore-to"},
-                           {"--history", "--restore-history"},
-                           {"--skip-hash-check", "`witan import etcd --skip-hash-check`"}},
-                          &backup.error().message);
+    const bool may_name_a_flag = !backup && backup.error().code != Code::Io && backup.error().code != Code::Corrupt;
+    if (may_name_a_flag) {
+      backup.error().message +=
+          ". At a start, the flags for an archive are --restore-to, --restore-key-file and --restore-history";
     }
     return backup;
   };

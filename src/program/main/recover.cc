@@ -48,6 +48,7 @@ std::string describe(const std::string& data_dir, const node::Survivor& survivor
     const bool stays = member.id == survivor.identity.member;
     text += fmt::format("  {}        {}{}\n", stays ? "stays " : "leaves", name_of(member), url_of(member));
   }
+  if (!survivor.warning.empty()) text += fmt::format("Warning: {}.\n", printable(survivor.warning));
   return text;
 }
 
@@ -62,11 +63,11 @@ std::string json_of(const std::string& data_dir, const node::Survivor& survivor)
   }
   return fmt::format(
       "{{\"dataDir\":{},\"name\":{},\"memberId\":\"{}\",\"clusterId\":\"{:x}\",\"lastTerm\":{},\"lastIndex\":{},"
-      "\"committedIndex\":{},\"newestChange\":{},\"revision\":{},\"keys\":{},\"members\":[{}]}}\n",
+      "\"committedIndex\":{},\"newestChange\":{},\"revision\":{},\"keys\":{},\"members\":[{}]{}}}\n",
       json_string(data_dir), json_string(survivor.identity.name), survivor.identity.member,
       survivor.identity.cluster_id, survivor.last_term, survivor.last_index, survivor.hard_state.commit,
       store.largest_stamp().ms > 0 ? json_string(date(store.largest_stamp())) : "null", store.revision(),
-      store.usage().keys, members);
+      store.usage().keys, members, survivor.warning.empty() ? "" : ",\"warning\":" + json_string(survivor.warning));
 }
 
 constexpr std::string_view kCompare =

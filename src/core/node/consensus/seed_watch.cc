@@ -66,7 +66,7 @@ void SeedWatch::on_progress() {
   std::map<uint64_t, std::string> others;
   for (const auto& [address, report] : inquiry_->reports()) {
     if (report.cluster_id == 0 || report.cluster_id == options_.own.cluster_id) continue;
-    const bool is_earlier_release = !report.lineage;  // may be serving, and cannot say so
+    const bool is_earlier_release = report.is_before_lineages();  // may be serving, and cannot say so
     if (report.serves() || is_earlier_release) others.emplace(report.cluster_id, address);
   }
   for (const auto& [cluster, address] : others) {

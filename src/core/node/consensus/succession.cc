@@ -29,7 +29,8 @@ void Succession::consider(const Inquiry& inquiry, const raft::Configuration& mem
 bool Succession::replaces_own_cluster(const founding::ServerReport& other) const {
   const founding::ServerReport& own = options_.own;
   CHECK(own.lineage.has_value(), "every member of this release has a lineage");
-  if (!other.lineage || other.cluster_id == own.cluster_id || other.cluster_id == options_.ignored_successor)
+  if (other.is_before_lineages() || other.cluster_id == own.cluster_id ||
+      other.cluster_id == options_.ignored_successor)
     return false;
   // Ids have precedence over times, which come from the clocks of different machines.
   if (std::ranges::count(other.lineage->recovered_from, own.cluster_id) > 0) return true;
@@ -39,7 +40,7 @@ bool Succession::replaces_own_cluster(const founding::ServerReport& other) const
 
 bool Succession::outlives_successor(const founding::ServerReport& fellow, Instant asked) const {
   if (fellow.cluster_id != options_.own.cluster_id) return false;
-  const bool is_earlier_release = !fellow.lineage;
+  const bool is_earlier_release = fellow.is_before_lineages();
   if (is_earlier_release) return true;  // may be serving, and cannot say so
   if (!fellow.served || fellow.served->first_ago_ms < (asked - started_) / milliseconds(1)) return false;
   if (fellow.serves()) return true;

@@ -13,6 +13,7 @@
 #include "core/node/bootstrap.h"
 #include "core/node/calls.h"
 #include "core/node/founding/origin.h"
+#include "foundation/base/check.h"
 
 namespace witan::node::founding {
 namespace {
@@ -173,6 +174,7 @@ Result<> Arrival::join(const Verdict& verdict) {
 
 // The identity leaves last, so that a start after a crash moves the rest instead of deleting it.
 Result<> Arrival::set_old_data_aside() {
+  CHECK(former_->removed || former_->cluster_id == plan_.abandoned_cluster, "all other data stays in use");
   env::Disk& disk = environment_.disk;
   Options aside;
   aside.data_dir = fmt::format("{}/former-{}", options_.data_dir, former_->member);

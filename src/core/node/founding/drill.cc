@@ -20,7 +20,8 @@ bool has_place_in(const ServerReport& report, const Founder& self) {
 }
 
 bool may_come_from(const ServerReport& report, uint64_t source) {
-  return !report.lineage || report.lineage->source == source || report.lineage->source == Lineage::kUnknownSource;
+  return report.is_before_lineages() || report.lineage->source == source ||
+         report.lineage->source == Lineage::kUnknownSource;
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "core/node/bootstrap.h"
+#include "foundation/base/check.h"
 
 namespace witan::node::founding {
 namespace {
@@ -39,6 +40,7 @@ void Search::learn(const std::string& address) {
 
 // A round begins after the end of the last one, so that a later round never has an older report of a server.
 void Search::begin_round() {
+  CHECK(unanswered_ == 0);
   resolver_.resolve(known_.has_cluster_file ? seeds_of_file_ : listed_seeds_,
                     [this](const std::set<std::string>& resolved) { ask_all(resolved); });
 }
@@ -158,6 +160,7 @@ Result<> Search::update_promise(const Verdict& verdict) {
 
 // Only a server with a cluster file withdraws, so the promise is `own.founders`, and `promised` is unused.
 Result<> Search::withdraw_promise() {
+  CHECK(known_.has_cluster_file && known_.promised.empty());
   Rng rng = Rng(parts_.seed).fork(known_.own.self.directory_uuid);
   known_.own.self.directory_uuid = make_uuid(rng);
   known_.own.founders.clear();
@@ -172,6 +175,7 @@ Result<> Search::store() const {
 }
 
 void Search::ask_to_join(Verdict verdict) {
+  CHECK(verdict.cluster_id != 0 && !verdict.members.empty());
   const env::Address member = address_of_text(verdict.members[join_attempts_++ % verdict.members.size()]);
   const uint64_t cluster_id = verdict.cluster_id;
   auto answered = [this, verdict = std::move(verdict)](const Result<std::string>& admitted) mutable {

@@ -58,6 +58,8 @@ struct ServerReport {
   std::optional<ServedSpan> served{};  // nullopt: the process has known no leader yet
   std::string original{};              // the address of another process of the starting member that has asked
 
+  // For the report of a member: its release is older than 0.5.0.
+  bool is_before_lineages() const { return !lineage; }
   bool serves() const { return served && served->last_ago_ms == 0; }
 
   friend bool operator==(const ServerReport&, const ServerReport&) = default;

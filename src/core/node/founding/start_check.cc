@@ -11,6 +11,8 @@
 #include <fmt/format.h>
 
 #include "core/node/membership.h"
+#include "core/node/standing.h"
+#include "foundation/base/check.h"
 #include "foundation/base/printable.h"
 
 namespace witan::node::founding {
@@ -25,24 +27,23 @@ std::set<std::string> recorded_addresses(const raft::Member& member) {
   return addresses;
 }
 
-std::string advice_for_copy(const Options& options, uint64_t mark) {
+std::string advice_for_copy(const Options& options, const Identity& identity) {
   return fmt::format(
-      "{0} is a copy of the data directory of member {1}, so this server neither votes nor serves. For a separate "
-      "cluster, save its data with `witan backup FILE --data-dir {0}`, run `witan init` with other seeds, and start "
-      "with "
-      "an empty directory and --restore-from FILE. If the other process was the copy, stop it, and restart this server "
-      "with --clear-copy-mark {2:x}",
-      options.data_dir, options.name, mark);
+      "{0}, so this server neither votes nor serves. For a separate cluster, save its data with `witan backup FILE "
+      "--data-dir {1}`, run `witan init` with other seeds, and start with an empty directory and --restore-from FILE. "
+      "If the other process was the copy, stop it, and restart this server with --clear-copy-mark {2:x}",
+      describe(Standing::Copy, identity, options.data_dir), options.data_dir, identity.copy_mark);
 }
 
-std::string advice_for_predecessor(const Options& options, uint64_t own_cluster, const ServerReport& successor) {
+// `identity` lacks the successor if the write of the mark has failed.
+std::string advice_for_predecessor(const Options& options, Identity identity, const ServerReport& successor) {
+  identity.successor = successor;
   return fmt::format(
-      "a recovery or restore has replaced the cluster {0:x} of this server by the cluster {1:x}, so this server "
-      "neither "
-      "votes nor serves. To join the new cluster, stop this server, move {2} away, and start it again. If the new "
-      "cluster is the mistake, stop its servers (one is at {3}), move their data directories away, and restart this "
-      "server with --ignore-successor {1:x}",
-      own_cluster, successor.cluster_id, options.data_dir, successor.self.address);
+      "{0}, so this server neither votes nor serves. To join the new cluster, stop this server, move {1} away, and "
+      "start it again. If the new cluster is the mistake, stop its servers (one is at {2}), move their data "
+      "directories away, and restart this server with --ignore-successor {3:x}",
+      describe(Standing::Replaced, identity, options.data_dir), options.data_dir, successor.self.address,
+      successor.cluster_id);
 }
 
 }  // namespace
@@ -66,9 +67,11 @@ StartCheck::StartCheck(Parts parts, Function<void(const std::string&)> on_wait, 
 }
 
 void StartCheck::begin() {
-  if (parts_.identity.copy_mark != 0) return wait(advice_for_copy(parts_.options, parts_.identity.copy_mark));
+  const Standing standing = standing_of(parts_.identity);
+  CHECK(standing >= Standing::Copy, "check_owner() has refused the graver marks");
+  if (standing == Standing::Copy) return wait(advice_for_copy(parts_.options, parts_.identity));
   const bool has_rivals = parts_.members.members.size() > 1 || parts_.finder.yields;
-  const bool is_first_start = !parts_.has_run && !parts_.identity.successor;
+  const bool is_first_start = !parts_.has_run && standing == Standing::Usable;
   if (is_first_start || !has_rivals) return done_({});
   ask();
 }
@@ -130,17 +133,19 @@ void StartCheck::end_round() {
                     parts_.options.name, original, parts_.options.data_dir));
   }
   if (const std::optional<ServerReport>& successor = succession_.successor())
-    return wait(advice_for_predecessor(parts_.options, parts_.identity.cluster_id, *successor));
+    return wait(advice_for_predecessor(parts_.options, parts_.identity, *successor));
   done_({});
 }
 
 // The mark is random, so that a setting that clears it does not also clear the marks of later copies.
 Result<> StartCheck::mark_as_copy_of(const std::string& original) {
+  CHECK(parts_.members.members.size() != 1, "the copy of a lone member may run");
   log_.warn("member {} already runs at {}", parts_.options.name, printable(original));
   return store_mark(parts_.incarnation);
 }
 
 void StartCheck::store_successor(const std::optional<ServerReport>& successor) {
+  CHECK(!successor || !successor->is_before_lineages(), "a later start would refuse the identity");
   // Each round brings a newer report, which is not worth a write.
   const auto id_of = [](const std::optional<ServerReport>& report) { return report ? report->cluster_id : 0; };
   if (id_of(successor) == id_of(parts_.identity.successor)) return;

@@ -50,6 +50,7 @@ Result<node::StateCopy> read_member_files(const std::string& directory, Progress
   }
   progress.clear();
   if (!copy) return copy;
+  if (!copy->warning.empty()) warnings.push_back(copy->warning);
   if (copy->has_other_voters) {
     warnings.push_back(fmt::format(
         "the files of one member cannot show whether the other members acknowledged later writes. The copy ends at "
