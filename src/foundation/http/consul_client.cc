@@ -13,6 +13,7 @@
 #include "foundation/env/shared_name.h"
 #include "foundation/http/blocking_exchange.h"
 #include "foundation/http/consul_error.h"
+#include "foundation/http/kept_connection.h"
 #include "foundation/os/address_order.h"
 #include "foundation/os/boot_time.h"
 #include "foundation/os/name_service.h"
@@ -50,10 +51,12 @@ struct ConsulAttempt {
 ConsulAttempt send_to(const ConsulClient& client, env::Address& server, wire::Http1Call& call,
                       ConsulTimeouts timeouts) {
   call.url.authority = server.text();
+  call.keeps_connection = client.kept != nullptr;
   const Result<std::string> request = wire::encode_http1_call(call);
   if (!request) return {request.error()};
-  os::Network network;
-  os::Loop loop("consul");
+  const std::shared_ptr<KeptConnection> line =
+      client.kept != nullptr ? client.kept : std::make_shared<KeptConnection>();
+  std::unique_ptr<Connection> connection = line->take(server.text());
   std::string remote;
   bool is_refused = false;
   const auto connect = [&](env::Dialer::Done done) {
@@ -63,10 +66,14 @@ ConsulAttempt send_to(const ConsulClient& client, env::Address& server, wire::Ht
       if (made) server = env::at_same_machine(server, (*made)->peer());
       done(std::move(made));
     };
-    client.tls.connect(network, loop, server, timeouts.connection, std::move(on_connected));
+    client.tls.connect(line->network, line->loop, server, timeouts.connection, std::move(on_connected));
   };
-  Result<wire::Http1Answer> answer = run_exchange(
-      loop, {.request = Blob(*request), .timeout = timeouts.answer, .has_enough = check_size}, client.stop, connect);
+  Result<wire::Http1Answer> answer =
+      run_exchange(line->loop, {.request = Blob(*request), .timeout = timeouts.answer, .has_enough = check_size},
+                   client.stop, connect, &connection);
+  if (answer && answer->header("connection") != "close") line->keep(server.text(), std::move(connection));
+  // The loop of a failed request may still have callbacks that refer to this function.
+  if (!answer && client.kept != nullptr) client.kept.reset();
   // A refusal is not recorded, because it costs the next request no time.
   if (!answer && !is_refused && !client.stop.stop_requested()) {
     os::failed_addresses().add(server.text());
@@ -217,6 +224,12 @@ ConsulUrl& ConsulUrl::blocking(uint64_t index, Duration wait) {
   if (index == 0 || wait <= Duration::zero()) return *this;
   wait_ = wait;
   return with("index", index).with("wait", wire::duration_text(wait));
+}
+
+ConsulClient ConsulClient::with_one_connection() const {
+  ConsulClient copy = *this;
+  copy.kept = std::make_shared<KeptConnection>();
+  return copy;
 }
 
 Result<ConsulAnswer> ConsulClient::call(std::string_view method, ConsulUrl url, std::string_view body) const {

@@ -1,5 +1,5 @@
 // ConsulClient: blocking requests to Consul's HTTP API. Each request has a connection of its own, so that any thread
-// can use the client.
+// can use the client, unless the client comes from with_one_connection().
 #pragma once
 
 #include <cstdint>
@@ -57,6 +57,8 @@ class ConsulUrl {
   Duration wait_{};
 };
 
+class KeptConnection;
+
 struct ConsulClient {
   // Requests go to the first server that has a leader, until that server fails; or else to the first server that
   // accepts the connection. A name stands for all its addresses.
@@ -69,7 +71,11 @@ struct ConsulClient {
   std::stop_token stop;            // cancels a request
   os::TlsClient tls{};
   std::shared_ptr<ChosenServer> chosen = std::make_shared<ChosenServer>();
-  std::shared_ptr<TokenRenewal> renewal{};  // null: the rejection of `token` is final
+  std::shared_ptr<TokenRenewal> renewal{};         // null: the rejection of `token` is final
+  mutable std::shared_ptr<KeptConnection> kept{};  // null: none, also after a failed request
+
+  // Returns a copy for many requests in a row, which only one thread may use.
+  ConsulClient with_one_connection() const;
 
   // Errors: NotFound for status 404, except in a read of KV entries; Refused for other statuses than 200; Unknown
   // without a complete answer. An answer above 1 GiB is an error.

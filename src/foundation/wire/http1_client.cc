@@ -64,7 +64,7 @@ Result<std::string> encode_http1_call(Http1Call call) {
     }
     out.append(name).append(": ").append(value).append("\r\n");
   }
-  return out + "Connection: close\r\n\r\n" + call.body;
+  return out + (call.keeps_connection ? "\r\n" : "Connection: close\r\n\r\n") + call.body;
 }
 
 // RFC 9112, with the tolerance of Go's net/http. Beast's parser refuses responses that Go accepts.

@@ -18,6 +18,7 @@ struct Http1Call {
   HttpUrl url;
   std::vector<std::pair<std::string, std::string>> headers;
   std::string body;
+  bool keeps_connection = false;  // false: the server is asked to close the connection after its answer
 
   // Adds the header unless the call has a header of this name.
   void set_default(std::string_view name, std::string_view value);

@@ -178,10 +178,11 @@ Result<int> consul_kv_import(const ConsulClient& client, const GoFlags& flags) {
     pairs.back().value = TRY(decoded_base64(in["value"].text(), pairs.back().key));
   }
   TRY(in_context(malformed, document.check()));
-  TRY(rehearse_import(client, pairs));
+  const ConsulClient writer = client.with_one_connection();
+  TRY(rehearse_import(writer, pairs));
   for (const KvPair& pair : pairs) {
     const ConsulUrl url = ConsulUrl("kv/" + pair.key).with("flags", pair.flags);
-    const Result<bool> written = in_context(kImportFailed + pair.key, client.change("PUT", url, pair.value));
+    const Result<bool> written = in_context(kImportFailed + pair.key, writer.change("PUT", url, pair.value));
     if (!written) {
       return fail(written.error().code,
                   fmt::format("{}; {} of {} entries are imported: repeat the command to complete the import",
