@@ -113,6 +113,7 @@ FOUND_WITH_RECIPE_WITHIN = {
     "crash-spends-no-attempt": (200, ["--tasks"]),
     "activation-ignores-newcomer": (200, ["--config"]),
     "checkpoint-ahead-of-copy": (200, ["--mirror"]),
+    "promotion-of-exact-prefix": (200, ["--mirror"]),
     "slot-not-compared": (200, ["--placement"]),
     "controller-not-fenced": (200, ["--placement"]),
     "drop-before-add": (200, ["--placement"]),

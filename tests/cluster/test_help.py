@@ -69,13 +69,6 @@ def test_command_shows_only_its_own_exit_codes(commands):
     assert codes("task", "wait") == "0 1 2 4 124"
 
 
-def test_table_of_exit_codes_names_only_commands(commands):
-    source = (harness.REPOSITORY / "src/program/main/exit_codes.cc").read_text()
-    lists = re.findall(r'\{"[\w+]+",\s+"([^"]+)",', re.sub(r'"\s+"', "", source))
-    names = {tuple(name.split()) for one in lists for name in one.split(",")}
-    assert len(names) > 50 and names - set(commands) == set()
-
-
 @pytest.mark.parametrize("typed, meant", [("stauts", "status"), ("task sumbit", "submit"), ("auth user ad", "add"),
                                           ("help grnat", "grant"), ("help task sumbit", "submit")])
 def test_mistyped_command_gets_a_suggestion(typed, meant):

@@ -120,6 +120,8 @@ constexpr std::array kBugs = {
     BugInfo{Bug::LeaversFreeze, "leavers-freeze", "participants that stop in order keep a placement frozen"},
     BugInfo{Bug::CheckpointAheadOfCopy, "checkpoint-ahead-of-copy",
             "A mirror stores a revision of its source without a proof that all earlier changes were copied."},
+    BugInfo{Bug::PromotionOfExactPrefix, "promotion-of-exact-prefix",
+            "A promotion does not stop the mirrors of a wider or a narrower prefix."},
     BugInfo{Bug::AgentTakesRefusalForOutage, "agent-takes-refusal-for-outage",
             "An agent keeps the answers of a token that a member has refused."},
     BugInfo{Bug::ProxyTakesRefusalForOutage, "proxy-takes-refusal-for-outage",

@@ -71,6 +71,7 @@ enum class Bug : uint8_t {
   NewerHolderOverwritten,
   LeaversFreeze,
   CheckpointAheadOfCopy,
+  PromotionOfExactPrefix,
   AgentTakesRefusalForOutage,
   ProxyTakesRefusalForOutage,
   RoleLinkedByName,

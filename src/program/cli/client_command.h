@@ -18,7 +18,7 @@ class Api;
 
 namespace witan::cli {
 
-// The exit codes of all commands. The text for users is in program/main/exit_codes.cc.
+// The exit codes of all commands. Subcommand::exit_codes has the texts for users.
 enum ExitCode : int {
   kDone = 0,
   kError = 1,

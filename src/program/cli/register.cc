@@ -248,7 +248,8 @@ CommandFamily register_command() {
                       "DURATION", false, 1000},
                      kKeepTrying},
       .program = Subcommand::Program::Required,
-      .run = register_program};
+      .run = register_program,
+      .exit_codes = {kProgramNotExecutable, kProgramNotFound, kSignalOfProgram, kCodeOfProgram}};
   return {.name = "register", .summary = only.summary, .subcommands = {only}};
 }
 

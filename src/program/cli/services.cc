@@ -118,13 +118,9 @@ int list_services(const Client& client, const ClientCommand& command, const Argu
 }
 
 int run_services(const Client& client, const ClientCommand& command, const Arguments& arguments) {
-  if (arguments.has("NAME") && arguments.has("--problems")) return fail_usage("NAME excludes --problems");
   if (arguments.has("--follow")) {
     if (arguments.text("NAME").empty()) return fail_usage("--follow needs the name of a service");
     return follow_service_file(client, command, arguments);
-  }
-  for (const auto& [flag, values] : arguments.texts) {
-    if (flag != "NAME" && flag != "--problems") return fail_usage(flag + " needs --follow");
   }
   return list_services(client, command, arguments);
 }
@@ -147,7 +143,12 @@ CommandFamily services_command() {
                      {"--guard-window", Duration, "time within which losses count together (default 30s)", "DURATION"},
                      {"--guard-limit", Duration, "time for which an instance is kept (default 5m)", "DURATION"},
                      kKeepTrying},
-      .run = run_services};
+      .run = run_services,
+      .exit_codes = {{"3", "with --problems: a key is unreadable"}, {"4", "the service has no instance"}},
+      .rules = {{"NAME", Subcommand::Rule::Excludes, "--problems", "NAME excludes --problems"},
+                {"--guard --guard-limit --guard-share --guard-window --keep-trying --limit --reload",
+                 Subcommand::Rule::Needs, "--follow"},
+                {"--limit", Subcommand::Rule::IdleWithout, "--reload"}}};
   return {.name = "services", .summary = only.summary, .subcommands = {only}};
 }
 

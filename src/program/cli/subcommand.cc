@@ -23,14 +23,6 @@ Duration Arguments::duration(std::string_view name, Duration fallback) const {
   return Duration(number(name, fallback.count()));
 }
 
-std::vector<CommandFamily> command_families() {
-  return {services_command(), list_commands(),      session_commands(), register_command(), init_command(),
-          cluster_commands(), context_commands(),   grant_command(),    group_commands(),   task_commands(),
-          config_commands(),  placement_commands(), auth_commands(),    member_commands(),  quota_commands(),
-          history_command(),  undo_command(),       backup_command(),   archive_command(),  export_commands(),
-          mirror_command()};
-}
-
 int act(const Client& client, const ClientCommand& command, const RunSubcommand& subcommand) {
   return subcommand.run(client, command, subcommand.arguments);
 }

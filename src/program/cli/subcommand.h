@@ -1,4 +1,4 @@
-// Subcommand: a command of two words, such as `witan task submit`, as a table. The module server declares the tables to
+// Subcommand: a command such as `witan task submit`, as a row of a table. The module main declares the rows to
 // its parser, which checks the arguments and adds --endpoints, --json and the other flags of all commands.
 #pragma once
 
@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "foundation/base/time.h"
+#include "program/cli/flag_rules.h"
 
 namespace witan {
 class Client;
@@ -23,8 +24,10 @@ struct Parameter {
     Name,      // a text that is not empty
     Text,      // any text
     Texts,     // a flag that may be repeated
+    Words,     // all remaining positional arguments
     Switch,    // a flag without a value
     Number,    // a whole number from `least` to `most`
+    Literal,   // the same, but 0x10 and 020 mean 16, as released flags need
     Bytes,     // a number with an optional unit: "64MiB"
     Duration,  // of at least `least` milliseconds
     Limit,     // a Duration that may be left out after its flag; Arguments::duration() then returns the fallback
@@ -37,6 +40,7 @@ struct Parameter {
   bool required = false;
   int64_t least = 0;
   int64_t most = INT32_MAX;
+  std::string_view alias = {};  // a second name of a flag
 };
 
 // The checked arguments of a subcommand, by the names of its parameters.
@@ -52,7 +56,19 @@ struct Arguments {
   std::vector<std::string> program;                     // the words after --
 };
 
+struct ExitMeaning {
+  std::string_view code;
+  std::string_view meaning;
+};
+inline constexpr ExitMeaning kWaitHasPassed{"124", "the time of --wait has passed"};
+inline constexpr ExitMeaning kProgramNotExecutable{"126", "the program cannot be executed"};
+inline constexpr ExitMeaning kProgramNotFound{"127", "the program does not exist"};
+inline constexpr ExitMeaning kSignalOfProgram{"128+N", "signal N has ended the program or the command"};
+inline constexpr ExitMeaning kSignalOfCommand{"128+N", "signal N has interrupted the command"};
+inline constexpr ExitMeaning kCodeOfProgram{"other", "the exit code of the program"};
+
 struct Subcommand {
+  using Rule = FlagRule::Kind;
   enum class Program : uint8_t { None, Optional, Required };
   // Returns the exit code.
   using Run = int (*)(const Client& client, const ClientCommand& command, const Arguments& arguments);
@@ -63,6 +79,9 @@ struct Subcommand {
   std::vector<Parameter> parameters;
   Program program = Program::None;
   Run run = nullptr;
+  std::vector<ExitMeaning> exit_codes{};  // in ascending order: the further ones, and other meanings of 0, 1 and 2
+  std::vector<FlagRule> rules{};
+  std::string_view further_help{};  // follows `help`, for a text that commands share
 };
 
 struct CommandFamily {
@@ -93,7 +112,6 @@ CommandFamily group_commands();
 CommandFamily task_commands();
 CommandFamily config_commands();
 CommandFamily placement_commands();
-std::vector<CommandFamily> command_families();
 
 // The action of a ClientCommand.
 struct RunSubcommand {

@@ -1,14 +1,14 @@
 witan_module(
   NAME program/main
-  SOURCES cert_arguments.cc cert_command.cc client_commands.cc command_line.cc completion.cc consul_agent.cc
-          etcd_command.cc import_etcd.cc import_zookeeper.cc recover.cc restore.cc subcommands.cc restore_archive.cc
-          server_command.cc check_command.cc move_arguments.cc word_command.cc old_clients.cc cluster_start.cc
-          connection_flags.cc help_command.cc foreign_source.cc switches.cc help_page.cc help_text.cc
-          help_groups.cc exit_codes.cc
-  HEADERS cert_command.h client_commands.h command_line.h completion.h consul_agent.h etcd_command.h import_etcd.h
-          import_zookeeper.h recover.h restore.h subcommands.h restore_archive.h server_command.h check_command.h
-          move_arguments.h word_command.h old_clients.h cluster_start.h connection_flags.h help_command.h foreign_source.h
-          switches.h help_page.h help_text.h help_groups.h exit_codes.h
+  SOURCES cert_command.cc command_line.cc command_table.cc completion.cc consul_agent.cc directory_commands.cc
+          etcd_command.cc import_etcd.cc import_zookeeper.cc key_commands.cc recover.cc restore.cc subcommands.cc
+          restore_archive.cc server_command.cc server_commands.cc setting_flags.cc check_command.cc tool_commands.cc
+          word_command.cc old_clients.cc cluster_start.cc connection_flags.cc help_command.cc foreign_source.cc
+          switches.cc help_page.cc help_text.cc help_groups.cc
+  HEADERS cert_command.h command_line.h command_table.h completion.h consul_agent.h etcd_command.h import_etcd.h
+          import_zookeeper.h recover.h restore.h subcommands.h restore_archive.h server_command.h setting_flags.h
+          check_command.h word_command.h old_clients.h cluster_start.h connection_flags.h foreign_source.h switches.h
+          help_page.h help_text.h help_groups.h
   TESTS client_commands_test.cc config_test.cc switches_test.cc zoo_file_test.cc
   DEPS program/migrate/zookeeper program/migrate/etcd program/cli program/settings program/server program/archive
   LIBS CLI11::CLI11)

@@ -8,10 +8,6 @@
 #include "foundation/base/result.h"
 #include "foundation/base/time.h"
 
-namespace CLI {
-class App;
-}
-
 namespace witan::server {
 
 struct CertCommand {
@@ -24,9 +20,6 @@ struct CertCommand {
   bool json = false;
   WallTime now{};  // set by the caller of run_cert()
 };
-
-// The parser stores the arguments in `command`.
-CLI::App* declare_cert(CLI::App& app, CertCommand& command);
 
 // Writes the files, and returns the report. After an error no new file remains.
 Result<std::string> run_cert(const CertCommand& command);

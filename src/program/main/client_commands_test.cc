@@ -1,5 +1,3 @@
-#include "program/main/client_commands.h"
-
 #include <algorithm>
 
 #include <gmock/gmock.h>

@@ -1,6 +1,6 @@
 // The command checks the names, and then reads them again with --help, so that both ways print the same text. The check
 // comes first, because a command would take an unknown name for its argument.
-#include "program/main/help_command.h"
+#include "program/main/command_table.h"
 
 #include <algorithm>
 #include <set>
@@ -13,7 +13,6 @@
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
-#include "foundation/base/printable.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/consul_command.h"
 #include "program/main/help_page.h"
@@ -96,39 +95,38 @@ std::string help_json(const CLI::App& command) {
   return out.list("exit_codes", page.exit_codes, help_row_json).line();
 }
 
-Invocation wrong_help_usage(std::string_view text) {
-  return {.text = fmt::format("witan: {}\n", printable(text)), .exit_code = cli::kUsage};
-}
-
-}  // namespace
-
-CLI::App* declare_help(CLI::App& app) {
-  CLI::App* help = app.add_subcommand("help", "Print the arguments and examples of a command.");
-  help->footer(std::string(kHelpExamples));
-  help->add_option("COMMAND")->description("a command (default: list all commands)");
-  // The longest names have four words: consul acl token create. Each word has its own option, because CLI11 would split
-  // [a,[b]] for a list, with unlimited recursion.
-  help->add_option("SUBCOMMAND")->description("the second word of its name");
-  help->add_option("THIRD")->description("the third word");
-  help->add_option("FOURTH")->description("the fourth word");
-  help->add_flag("--json")->description("print JSON; not for consul, proxy, etcd and check");
-  return help;
-}
-
-Invocation show_help(const CLI::App& help, config::ConfigSources& sources) {
+Invocation show_help(const Parsed& parsed) {
+  const CLI::App& help = parsed.command;
   std::vector<std::string> words;
   for (const CLI::Option* option : help.get_options()) {
     if (option->get_positional() && option->count() > 0) words.push_back(option->results().front());
   }
   const Result<const CLI::App*> topic = find_help_topic(*help.get_parent(), words);
-  if (!topic) return wrong_help_usage(topic.error().message);
+  if (!topic) return usage_error(topic.error().message);
   words.emplace_back("--help");
-  Invocation invocation = read_command_line(std::move(words), sources);
+  Invocation invocation = read_command_line(std::move(words), parsed.sources);
   if (help.count("--json") == 0) return invocation;
   if (invocation.consul || invocation.etcd || invocation.check) {
-    return wrong_help_usage(fmt::format("the help of {} exists only as text: remove --json", (*topic)->get_name()));
+    return usage_error(fmt::format("the help of {} exists only as text: remove --json", (*topic)->get_name()));
   }
   return {.text = help_json(**topic)};
+}
+
+}  // namespace
+
+// The longest names have four words: consul acl token create. Each word has its own parameter, because CLI11 would
+// split [a,[b]] for a list, with unlimited recursion.
+Family help_command() {
+  using enum cli::Parameter::Kind;
+  const cli::Subcommand declared{
+      .summary = "Print the arguments and examples of a command.",
+      .help = kHelpExamples,
+      .parameters = {{"COMMAND", Text, "a command (default: list all commands)"},
+                     {"SUBCOMMAND", Text, "the second word of its name"},
+                     {"THIRD", Text, "the third word"},
+                     {"FOURTH", Text, "the fourth word"},
+                     {"--json", Switch, "print JSON; not for consul, proxy, etcd and check"}}};
+  return {"help", {{declared, show_help}}};
 }
 
 }  // namespace witan::server

@@ -5,16 +5,6 @@
 namespace witan::server {
 namespace {
 
-constexpr HelpGroup kCommandGroups[] = {
-    {"Run a cluster", "init serve status member cluster quota agent proxy key cert"},
-    {"Access", "context grant auth"},
-    {"Keys and locks", "get put delete watch lock elect session"},
-    {"Applications", "list services register config task group placement"},
-    {"Backups", "backup archive history undo restore recover mirror"},
-    {"Move from etcd, ZooKeeper or Consul", "check import export etcd zookeeper zookeeper-word consul"},
-    {"About Witan", "help version completion"},
-};
-
 constexpr HelpGroup kSettingGroups[] = {
     {"General", "help config name data-dir log-*"},
     {"Cluster file",
@@ -40,8 +30,6 @@ bool matches_help_pattern(std::string_view name, std::string_view pattern) {
 }
 
 }  // namespace
-
-std::span<const HelpGroup> groups_of_commands() { return kCommandGroups; }
 
 std::span<const HelpGroup> groups_of_settings() { return kSettingGroups; }
 

@@ -1,4 +1,4 @@
-// The headings under which the help lists the commands of `witan` and the settings of `witan serve`.
+// The headings under which the help lists the settings of `witan serve`.
 #pragma once
 
 #include <compare>
@@ -21,7 +21,6 @@ struct HelpPlace {
   friend auto operator<=>(const HelpPlace&, const HelpPlace&) = default;
 };
 
-std::span<const HelpGroup> groups_of_commands();
 std::span<const HelpGroup> groups_of_settings();
 
 // Returns the first place that matches the name. Without a match, the group is `groups.size()`.

@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
-#include "program/main/exit_codes.h"
+#include "program/main/command_table.h"
 #include "program/main/help_groups.h"
 #include "program/settings/values.h"
 
@@ -48,7 +48,8 @@ HelpPage::Row row_of_command(const CLI::App* command) {
 // Appends the row to the section with this title, which is added at its first use.
 void add_row(HelpPage& page, std::string_view title, HelpPage::Row row) {
   auto section = std::ranges::find(page.sections, title, &HelpPage::Section::title);
-  if (section == page.sections.end()) section = page.sections.insert(section, {.title = title, .rows = {}});
+  if (section == page.sections.end())
+    section = page.sections.insert(section, {.title = std::string(title), .rows = {}});
   section->rows.push_back(std::move(row));
 }
 
@@ -63,12 +64,26 @@ void add_grouped_rows(HelpPage& page, const std::vector<std::pair<std::string, H
 }
 
 void add_commands(HelpPage& page, const CLI::App& command) {
-  std::vector<std::pair<std::string, HelpPage::Row>> rows;
-  for (const CLI::App* part : command.get_subcommands(nullptr)) {
-    rows.emplace_back(part->get_name(), row_of_command(part));
-  }
   const bool is_program = command.get_parent() == nullptr;
-  add_grouped_rows(page, rows, is_program ? groups_of_commands() : std::span<const HelpGroup>(), "Commands");
+  for (const CLI::App* part : command.get_subcommands(nullptr)) {
+    add_row(page, is_program ? std::string_view(part->get_group()) : "Commands", row_of_command(part));
+  }
+}
+
+// A code of the command's row replaces the usual meaning. Without words, returns the codes that all commands have.
+std::vector<HelpPage::Row> exit_codes_of(std::string_view words) {
+  std::vector<HelpPage::Row> codes = {{"0", "done"}, {"1", "an error, which is printed"}, {"2", "wrong usage"}};
+  const std::string_view first = words.substr(0, words.find(' '));
+  for (const Family& family : command_table()) {
+    if (family.name != first) continue;
+    const CommandRow* const row = family.find(words.substr(std::min(words.size(), first.size() + 1)));
+    for (const cli::ExitMeaning& own : row->declared.exit_codes) {
+      auto usual = std::ranges::find(codes, own.code, &HelpPage::Row::term);
+      if (usual == codes.end()) usual = codes.insert(usual, {std::string(own.code), ""});
+      usual->text = own.meaning;
+    }
+  }
+  return codes;
 }
 
 void add_arguments(HelpPage& page, const CLI::App& command, const std::string& words) {

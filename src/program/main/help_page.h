@@ -19,7 +19,7 @@ struct HelpPage {
     std::string text;
   };
   struct Section {
-    std::string_view title;
+    std::string title;
     std::vector<Row> rows;  // never empty
   };
   std::string summary;
@@ -29,7 +29,7 @@ struct HelpPage {
   std::vector<Row> exit_codes;
 };
 
-// Collects the help of a command from its declaration, help_groups.h and exit_codes.h.
+// Collects the help of a command from its declaration, its row in the command table, and help_groups.h.
 HelpPage help_page_of(const CLI::App& command);
 
 // Returns "; is NAME meant?" if one of the names is near `word`, and otherwise an empty text.

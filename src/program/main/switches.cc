@@ -36,7 +36,7 @@ class SwitchReader {
  public:
   SwitchReader(CLI::App& app, std::vector<std::string> words) : command_(&app), words_(std::move(words)) {}
 
-  Result<std::vector<std::string>> run() {
+  Result<SettledWords> run() {
     for (; at_ < words_.size(); ++at_) {
       const std::string word = words_[at_];
       // CLI11 still finds a command after --, and then reads the flags of that command.
@@ -49,9 +49,13 @@ class SwitchReader {
         TRY(is_switch(*option) ? read_switch(*option) : pass_value(*option));
       }
     }
-    std::vector<std::string> settled;
+    SettledWords settled;
     for (size_t i = 0; i < words_.size(); ++i) {
-      if (!switch_at_.contains(i) || is_on_.at(switch_at_.at(i))) settled.push_back(std::move(words_[i]));
+      if (!switch_at_.contains(i) || is_on_.at(switch_at_.at(i))) {
+        settled.words.push_back(std::move(words_[i]));
+      } else {
+        settled.switched_off.insert(words_[i]);
+      }
     }
     return settled;
   }
@@ -67,8 +71,6 @@ class SwitchReader {
     const std::string name = option.get_name();
     is_on_[name] = TRY(value_of_switch(words_[at_]));
     switch_at_[at_] = words_[at_] = name;
-    // A script with `--prefix=$VALUE --limit 3` must run with both values. The other flag then only gets a warning.
-    for (CLI::Option* const other : command_->get_options()) other->remove_needs(&option);
     return {};
   }
 
@@ -100,7 +102,7 @@ class SwitchReader {
 
 bool is_switch(const CLI::Option& option) { return option.get_items_expected_max() == 0; }
 
-Result<std::vector<std::string>> settle_switches(CLI::App& app, std::vector<std::string> words) {
+Result<SettledWords> settle_switches(CLI::App& app, std::vector<std::string> words) {
   return SwitchReader(app, std::move(words)).run();
 }
 

@@ -15,8 +15,7 @@
 #include <gtest/gtest.h>
 
 #include "foundation/wire/json.h"
-#include "program/cli/idle_flags.h"
-#include "program/main/command_line.h"
+#include "program/main/command_table.h"
 #include "program/settings/etcd/flags.h"
 #include "program/settings/go_flags.h"
 
@@ -60,25 +59,47 @@ std::map<std::string, Declared> all_commands() {
   return found;
 }
 
-std::string required_words(const cli::Subcommand& subcommand) {
+const cli::Parameter* parameter_of(const cli::Subcommand& subcommand, std::string_view name) {
+  const auto found = std::ranges::find(subcommand.parameters, name, &cli::Parameter::name);
+  return found == subcommand.parameters.end() ? nullptr : &*found;
+}
+
+std::string words_for(const cli::Parameter& one) {
+  using enum cli::Parameter::Kind;
+  std::string_view value = one.kind == Choice ? one.value.substr(0, one.value.find('|')) : "1";
+  if (one.kind == Switch) value = "";
+  if (one.kind == Duration || one.kind == Limit) value = "1s";
+  return fmt::format(" {} {}", one.name.starts_with('-') ? one.name : "", value);
+}
+
+// The arguments that the parameters and the rules demand beside the switch `name`.
+std::string required_words(const cli::Subcommand& subcommand, const std::string& name, bool is_on) {
+  using enum cli::FlagRule::Kind;
   std::string words;
-  for (const cli::Parameter& one : subcommand.parameters) {
-    if (!one.required) continue;
-    const bool is_choice = one.kind == cli::Parameter::Kind::Choice;
-    words += fmt::format(" {} {}", one.name.starts_with('-') ? one.name : "",
-                         is_choice ? one.value.substr(0, one.value.find('|')) : "1");
+  for (const cli::Parameter& one : subcommand.parameters) words += one.required ? words_for(one) : "";
+  for (const cli::FlagRule& rule : subcommand.rules) {
+    const std::vector<std::string_view> flags = config::words_in(rule.flags);
+    const bool is_named = is_on && std::ranges::count(flags, name) > 0;
+    const bool lacks_one = (rule.kind == ExactlyOne || rule.kind == AtLeastOne) && !is_named;
+    if (lacks_one) words += words_for(*parameter_of(subcommand, flags.front()));
+    if (rule.kind == Needs && is_named) words += words_for(*parameter_of(subcommand, rule.others));
   }
   return subcommand.program == cli::Subcommand::Program::Required ? words + " -- true" : words;
 }
 
-// The further words with which the switch is valid.
-std::string rest_of(const std::string& command, const std::string& name, const Declared& declared) {
-  for (const cli::CommandFamily& family : cli::command_families()) {
-    for (const cli::Subcommand& one : family.subcommands) {
-      if (command == fmt::format("{}{}{}", family.name, one.name.empty() ? "" : " ", one.name))
-        return required_words(one);
+std::map<std::string, cli::Subcommand> all_rows() {
+  std::map<std::string, cli::Subcommand> rows;
+  for (const Family& family : command_table()) {
+    for (const CommandRow& row : family.rows) {
+      rows[fmt::format("{}{}{}", family.name, family.is_single() ? "" : " ", row.declared.name)] = row.declared;
     }
   }
+  return rows;
+}
+
+// The further words with which the switch is valid.
+std::string rest_of(const std::string& command, const std::string& name, const Declared& declared, bool is_on) {
+  if (const cli::Subcommand row = all_rows().at(command); row.run != nullptr) return required_words(row, name, is_on);
   const bool has_argument = std::ranges::any_of(declared.names, [](const std::string& one) { return one[0] != '-'; });
   std::string words = has_argument ? "get" : "";
   if (name == "--json" && declared.names.contains("--dry-run")) words += " --dry-run";
@@ -147,8 +168,8 @@ TEST(Switches, FalseIsOffInEveryCommand) {
   int count = 0;
   for (const auto& [command, declared] : all_commands()) {
     for (const std::string& name : declared.switches) {
-      const std::string rest = rest_of(command, name, declared);
-      for (const auto& [value, state] : {std::pair("false", "off"), {"true", "on"}}) {
+      for (const auto& [value, state] : {std::pair<std::string, std::string>("false", "off"), {"true", "on"}}) {
+        const std::string rest = rest_of(command, name, declared, state == "on");
         const std::string line = fmt::format("{} {}={} {}", command, name, value, rest);
         EXPECT_EQ(state_of(parse(line), name), state) << line;
       }
@@ -172,7 +193,7 @@ TEST(Switches, FalseOverridesTheVariableOfEverySwitchOfEtcd) {
 }
 
 TEST(Switches, OnlyAClearValueIsOn) {
-  const auto yes = [](const std::string& words) { return state_of(parse("undo /a " + words), "--yes"); };
+  const auto yes = [](const std::string& words) { return state_of(parse("undo /a --to 1 " + words), "--yes"); };
   for (const char* on : {"--yes", "--yes=1", "--yes=True", "--yes=on", "--yes=false --yes"}) EXPECT_EQ(yes(on), "on");
   for (const char* off : {"--yes=0", "--yes=no", "--yes=OFF", "--yes --yes=false"}) EXPECT_EQ(yes(off), "off");
   for (const char* wrong : {"--yes=", "--yes=null", "--yes={}", "--yes=2x"}) {
@@ -209,16 +230,26 @@ TEST(IdleFlags, WarnAndDoNotRefuse) {
   EXPECT_TRUE(parse("task list q --workers=false --state done").warnings.empty());
 }
 
-TEST(IdleFlags, TableNamesOnlyDeclaredArguments) {
-  std::map<std::string, Declared> commands;
-  for (const cli::IdleFlags& row : cli::idle_flags()) {
-    if (row.command.empty() || row.command.starts_with("consul ")) continue;
-    discover(std::string(row.command), commands);
-    const std::string names = fmt::format("{} {}", row.flags, row.others);
-    for (const std::string_view name : config::words_in(names)) {
-      EXPECT_TRUE(commands.at(std::string(row.command)).names.contains(std::string(name)))
-          << row.command << ' ' << name;
+TEST(FlagRules, NameOnlyDeclaredArguments) {
+  const std::map<std::string, Declared> commands = all_commands();
+  for (const auto& [command, row] : all_rows()) {
+    for (const cli::FlagRule& rule : row.rules) {
+      const std::string names = fmt::format("{} {}", rule.flags, rule.others);
+      for (const std::string_view name : config::words_in(names)) {
+        EXPECT_TRUE(commands.at(command).names.contains(std::string(name))) << command << ' ' << name;
+      }
+      const bool counts = rule.kind >= cli::FlagRule::Kind::AtMostOne;
+      EXPECT_TRUE(!counts || !rule.refusal.empty()) << command << ' ' << rule.flags;
     }
+  }
+}
+
+TEST(FlagRules, OnlyASwitchThatMayBeOffWaivesANeed) {
+  EXPECT_EQ(parse("get k --limit 3").text, "witan: --limit needs --prefix\n");
+  EXPECT_EQ(parse("mirror p --to b --repair --verify=false").text, "witan: --repair needs --verify\n");
+  EXPECT_EQ(parse("mirror p --to b --once --keep-trying").text, "witan: --keep-trying does not go with --once\n");
+  for (const char* line : {"task cancel q", "task cancel q t --all", "quota set p", "group call g m b --all --to a"}) {
+    EXPECT_EQ(parse(line).exit_code, 2) << line;
   }
 }
 

@@ -3,7 +3,10 @@
 #include <optional>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "foundation/base/check.h"
+#include "services/inventory/recipe_keys.h"
 
 namespace witan::mirror {
 namespace {
@@ -15,6 +18,13 @@ client::Pager pager_of(client::Api& api, const std::string& prefix, client::Revi
   client::RangeRequest range = range_of(prefix);
   range.revision = revision;
   return {api, std::move(range), revision == 0 ? client::Pager::Revisions::Latest : client::Pager::Revisions::One};
+}
+
+// A follower of a copied configuration reports in the destination. The key of a report ends with its lease, which tells
+// that report from the copy of one.
+bool is_local_report(const std::string& key, client::LeaseId lease) {
+  return key.contains(inventory::configuration::kReports) && lease != 0 &&
+         key.ends_with(fmt::format("-{:x}", static_cast<uint64_t>(lease)));
 }
 
 // Removes and returns the first of `keys` if it is `key`.
@@ -74,7 +84,7 @@ std::optional<Difference> Comparison::compare_lowest_key() {
   const std::optional<client::KeyValue> copy = take_key(destination_.keys, suffix);
 
   std::optional<std::string> key = prefixes_.copy_of(prefixes_.source + suffix);
-  if (!key) return std::nullopt;
+  if (!key || (!original && is_local_report(*key, copy->lease))) return std::nullopt;
   if (!original) return Difference{.kind = Difference::Kind::Extra, .repair = {.key = *std::move(key)}};
   const bool is_leased = original->lease != 0;
   if (copy && copy->value == original->value && has_right_lease(*copy, is_leased)) return std::nullopt;

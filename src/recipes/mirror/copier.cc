@@ -33,10 +33,10 @@ bool is_refusal_for_limit(const Error& error) {
 
 Copier::Copier(const Clusters& clusters, Start start, Progress& progress, const Logger& log, Handlers handlers)
     : clusters_(clusters), leadership_(std::move(start.leadership)), progress_(progress), log_(log),
-      handlers_(std::move(handlers)), checkpoint_(std::move(start.checkpoint)),
-      stored_at_(start.found.stored.mod_revision), committed_at_(clusters.loop().now()),
+      handlers_(std::move(handlers)), checkpoint_(std::move(start.beginning.checkpoint)),
+      stored_at_(start.found.copies.own.stored.mod_revision), committed_at_(clusters.loop().now()),
       source_is_lost_(checkpoint_.is_ahead_of(start.found.source.revision)),
-      comparison_reason_(std::move(start.comparison_reason)),
+      comparison_reason_(std::move(start.beginning.comparison_reason)),
       milestone_(Milestone{start.found.begun, start.found.source.revision}), timer_(clusters.loop()) {
   progress_.source_revision = start.found.source.revision;
   progress_.destination_revision = start.found.destination_revision;
@@ -47,7 +47,7 @@ Copier::Copier(const Clusters& clusters, Start start, Progress& progress, const 
     watch({.cluster = checkpoint_.cluster, .revision = checkpoint_.revision});
   }
   // An overwrite starts from a blank checkpoint, but keeps the lease of the stored checkpoint.
-  lease_ = decode_checkpoint(start.found.stored.value).value_or(Checkpoint()).lease;
+  lease_ = decode_checkpoint(start.found.copies.own.stored.value).value_or(Checkpoint()).lease;
   if (lease_ == 0) lease_ = progress_.unrecorded_lease;
   if (lease_ != 0) renew_lease();
   timer_.start(Duration::zero(), [this] { proceed(); });

@@ -20,7 +20,7 @@
 #include "foundation/env/timer.h"
 #include "recipes/mirror/checkpoint.h"
 #include "recipes/mirror/comparison.h"
-#include "recipes/mirror/inspection.h"
+#include "recipes/mirror/judgement.h"
 
 namespace witan::mirror {
 
@@ -38,10 +38,9 @@ struct Progress {
 class Copier {
  public:
   struct Start {
-    client::Compare leadership;     // the condition of the election
-    Inspection found;               // under this leadership
-    Checkpoint checkpoint;          // from which the copier continues; names the source that was found
-    std::string comparison_reason;  // not empty: the copier begins with a comparison
+    client::Compare leadership;  // the condition of the election
+    Inspection found;            // under this leadership
+    Beginning beginning;
   };
   // No callback runs inside the constructor.
   struct Handlers {

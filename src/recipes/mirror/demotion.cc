@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "foundation/base/check.h"
 #include "recipes/mirror/loop_detector.h"
 
 namespace witan::mirror {
@@ -27,11 +28,17 @@ Result<> check_direction(const std::optional<Checkpoint>& reverse, const Inspect
                 "the source is a copy of the destination that was not promoted, so it may lack the destination's last "
                 "writes; mirror in the other direction with --once, and then with --promote");
   }
-  if (!found.fence) return {};
+  const CopyRecords* const promoted = found.copies.last_promoted();
+  if (promoted == nullptr || !promoted->fence) return {};
+  if (promoted->prefix != found.copies.own.prefix && !reverse) {
+    return fail(Code::Invalid, fmt::format("the destination: the overlapping copy {} was promoted, and the source has "
+                                           "none of its writes since then; use that prefix",
+                                           quoted_key(promoted->prefix)));
+  }
   // All three revisions are the destination's. Each further promotion changes the fence, and may be a further failover.
   const client::Revision copied = reverse ? std::max(reverse->revision, reverse->comparing) : 0;
-  if (copied >= found.fence->mod_revision) return {};
-  if (copied >= found.fence->create_revision) {
+  if (copied >= promoted->fence->mod_revision) return {};
+  if (copied >= promoted->fence->create_revision) {
     return fail(Code::Invalid,
                 "the destination: it was promoted again after the source had copied it, so either side may be the "
                 "newer one; make the side that the applications use the source, and add --overwrite");
@@ -43,13 +50,13 @@ Result<> check_direction(const std::optional<Checkpoint>& reverse, const Inspect
 
 }  // namespace
 
-void check_demotion(const Clusters& clusters, const Inspection& found, Demotion demotion,
-                    Function<void(Result<>)> done) {
-  auto judge = [prefixes = clusters.prefixes, found, demotion,
+void check_demotion(const Clusters& clusters, const Inspection& found, Mode mode, Function<void(Result<>)> done) {
+  CHECK(demotes(mode));
+  auto judge = [prefixes = clusters.prefixes, found, mode,
                 done = std::move(done)](const Result<client::RangeResponse>& records) mutable {
     if (!records) return done(described(fmt::format("source, below {}", kMirrorRecords), records.error()));
     Result<> has_no_loop = check_no_reverse_mirror(*records, prefixes, found.destination_id);
-    if (!has_no_loop || demotion == Demotion::Forced) return done(std::move(has_no_loop));
+    if (!has_no_loop || mode == Mode::ForcedFailback) return done(std::move(has_no_loop));
     done(check_direction(reverse_checkpoint(*records, prefixes, found.destination_id), found));
   };
   clusters.source.range(range_of(std::string(kMirrorRecords)), kRequestTimeout, std::move(judge));

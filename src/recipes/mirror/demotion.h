@@ -6,20 +6,11 @@
 // then promoted itself.
 #pragma once
 
-#include <cstdint>
-
-#include "recipes/mirror/inspection.h"
+#include "recipes/mirror/judgement.h"
 
 namespace witan::mirror {
 
-enum class Demotion : uint8_t {
-  None,
-  Failback,  // only from a source that has taken over
-  Forced,    // also from an older source, as after a drill or a mistaken promotion
-};
-
 // Refuses a demotion in the wrong direction, or against a running mirror. Errors name their cluster.
-void check_demotion(const Clusters& clusters, const Inspection& found, Demotion demotion,
-                    Function<void(Result<>)> done);
+void check_demotion(const Clusters& clusters, const Inspection& found, Mode mode, Function<void(Result<>)> done);
 
 }  // namespace witan::mirror

@@ -30,10 +30,6 @@ constexpr int kMostCompactedVerifications = 2;          // that are repeated
 
 std::string candidate_value(const Options& options) { return fmt::format("{} {:x}", options.name, options.id); }
 
-bool has_fence(const client::RangeResponse& election, const Prefixes& prefixes) {
-  return std::ranges::count(election.kvs, fence_key(prefixes.destination), &client::KeyValue::key) > 0;
-}
-
 }  // namespace
 
 Mirror::Mirror(client::Api& source, client::Api& destination, Options options, Function<void(Result<>)> on_end,
@@ -41,8 +37,6 @@ Mirror::Mirror(client::Api& source, client::Api& destination, Options options, F
     : clusters_{source, destination, options.prefixes}, options_(std::move(options)), on_end_(std::move(on_end)),
       log_(std::move(log)), started_(source.loop().now()), session_(destination, {options_.ttl}),
       election_(session_, election_name(options_.prefixes.destination)), timer_(source.loop()) {
-  CHECK(options_.once || options_.intent != Intent::Repair, "two lasting repairs would displace each other for ever");
-  CHECK(options_.demotion == Demotion::None || (options_.once && options_.intent == Intent::Overwrite));
   const auto on_lost = [this](client::LeaseId lease) {
     if (!leadership_ || leadership_->lease != lease) return;
     leadership_.reset();
@@ -61,29 +55,29 @@ Mirror::~Mirror() {
   session_.unlisten(listener_);
 }
 
+// A standby does not judge the copy yet, because the active mirror may be about to overwrite it.
 void Mirror::begin() {
   attempt_.emplace();
-  if (options_.intent == Intent::Continue || (overwritable_ && !options_.once)) return read_election();
+  const bool needs_consent = overwrites(options_.mode) && !(consent_ && lasts(options_.mode));
+  if (!needs_consent && options_.mode != Mode::Repair) return read_election();
   inspect(clusters_, attempt_->wrap([this](const Result<Inspection>& found) {
     if (!found) return on_error(found.error());
-    if (options_.intent == Intent::Overwrite) return plan_overwrite(*found);
-    const Result<Checkpoint> checkpoint = found->continuable_checkpoint(options_.prefixes);
+    if (overwrites(options_.mode)) return take_consent(*found);
+    const Result<Checkpoint> checkpoint = continuable_checkpoint(*found, options_.prefixes);
     if (!checkpoint) return on_error(checkpoint.error());  // before a wrong repair displaces the right mirror
     read_election();
   }));
 }
 
-void Mirror::plan_overwrite(const Inspection& found) {
-  const bool is_promoted = found.fence || decode_checkpoint(found.stored.value).value_or(Checkpoint()).promoted;
-  if (is_promoted && options_.demotion == Demotion::None) return on_error(promoted_copy());
-  if (!overwritable_) {
-    overwritable_ = Overwritable{.stored_at = found.stored.mod_revision,
-                                 .is_foreign = !found.continuable_checkpoint(options_.prefixes)};
+void Mirror::take_consent(const Inspection& found) {
+  const Consent consent = consent_.value_or(Consent::to(found, options_.prefixes));
+  if (const Result<> free = judge_promotion(options_.mode, consent, found.copies); !free) return on_error(free.error());
+  consent_ = consent;
+  if (!demotes(options_.mode)) return rehearse(found);
+  if (const std::optional<client::KeyValue>& fence = found.copies.own.fence) {
+    fence_ = client::Compare::value(fence->key, client::CompareResult::Equal, fence->value);
   }
-  if (options_.demotion == Demotion::None) return rehearse(found);
-  if (found.fence)
-    overwritable_->fence = client::Compare::value(found.fence->key, client::CompareResult::Equal, found.fence->value);
-  check_demotion(clusters_, found, options_.demotion, attempt_->wrap([this, found](const Result<>& checked) {
+  check_demotion(clusters_, found, options_.mode, attempt_->wrap([this, found](const Result<>& checked) {
     checked ? rehearse(found) : on_error(checked.error());
   }));
 }
@@ -91,10 +85,10 @@ void Mirror::plan_overwrite(const Inspection& found) {
 void Mirror::rehearse(const Inspection& found) {
   const auto proceed = [this](const Result<>& fits) {
     if (!fits) return on_error(fits.error());
-    is_demoting() ? check_overlap() : read_election();
+    fence_ ? check_overlap() : read_election();
   };
   // A lasting mirror waits until the key fits.
-  if (!options_.once || !found.first_key) return proceed({});
+  if (lasts(options_.mode) || !found.first_key) return proceed({});
   const Checkpoint checkpoint{
       .cluster = found.source.cluster_id, .prefix = options_.prefixes.source, .comparing = found.source.revision};
   verify({.source = found.source.revision}, [this, checkpoint, proceed](const Findings& findings) {
@@ -109,20 +103,17 @@ void Mirror::rehearse(const Inspection& found) {
 
 // A read comes first, because a campaign waits without an error while the destination is unreachable.
 void Mirror::read_election() {
-  client::RangeRequest others = range_of(election_.name() + '/');
-  others.keys_only = true;
-  auto done = [this](const Result<client::RangeResponse>& response) {
-    if (!response) return on_error(described("destination", response.error()));
-    if (has_fence(*response, options_.prefixes)) return on_error(promoted_copy());
-    if (response->count == 0 || options_.intent == Intent::Repair) {
+  inspect_destination(clusters_, attempt_->wrap([this](const Result<Inspection>& found) {
+    const Result<> free = found ? judge_promotion(options_.mode, consent_, found->copies) : found.error();
+    if (!free) return on_error(free.error());
+    if (found->copies.own.candidates.empty() || options_.mode == Mode::Repair) {
       return campaign(clusters_.loop().now() + kElectionPatience);
     }
     log_.info("waiting, because another mirror is active");
     problem_.clear();
     campaign(Instant::never());
-    if (options_.once) await_active_mirror(std::nullopt);
-  };
-  clusters_.destination.range(others, kRequestTimeout, attempt_->wrap(done));
+    if (!lasts(options_.mode)) await_active_mirror(std::nullopt);
+  }));
 }
 
 void Mirror::campaign(Instant limit) {
@@ -138,7 +129,7 @@ void Mirror::campaign(Instant limit) {
     log_.info("this mirror is the active one");
     check_overlap();
   }));
-  if (options_.intent == Intent::Repair) displace_others();
+  if (options_.mode == Mode::Repair) displace_others();
 }
 
 void Mirror::await_active_mirror(std::optional<client::Revision> target) {
@@ -148,13 +139,13 @@ void Mirror::await_active_mirror(std::optional<client::Revision> target) {
     const client::Revision wanted = target.value_or(found->source.revision);
     timer_.start(kCheckpointPoll, [this, wanted] { await_active_mirror(wanted); });
     // A checkpoint does not replace the comparison that --overwrite asks for.
-    if (options_.intent == Intent::Overwrite) {
-      if (found->stored.mod_revision == overwritable_->stored_at) return;
+    if (consent_) {
+      if (!consent_->is_spent(found->copies)) return;
       return on_error({Code::Refused,
                        "--overwrite is spent, because another mirror writes the copy; stop that mirror first, or use "
                        "--verify --repair"});
     }
-    const Result<Checkpoint> checkpoint = found->continuable_checkpoint(options_.prefixes);
+    const Result<Checkpoint> checkpoint = continuable_checkpoint(*found, options_.prefixes);
     if (!checkpoint) return on_error(checkpoint.error());
     if (!checkpoint->has_reached(wanted)) return;
     progress_.revision = checkpoint->revision;
@@ -164,20 +155,20 @@ void Mirror::await_active_mirror(std::optional<client::Revision> target) {
 
 // A displaced mirror is fenced. Its next transaction fails, and it enters the election again, behind this mirror.
 void Mirror::displace_others() {
-  auto done = [this](const Result<client::RangeResponse>& queue) {
+  inspect_destination(clusters_, attempt_->wrap([this](const Result<Inspection>& found) {
     if (leadership_) return;
-    if (!queue) return on_error(described("destination", queue.error()));
-    if (has_fence(*queue, options_.prefixes)) return on_error(promoted_copy());
+    const Result<> free = found ? judge_promotion(options_.mode, consent_, found->copies) : found.error();
+    if (!free) return on_error(free.error());
     timer_.start(kDisplacePause, [this] { displace_others(); });
-    const auto own = std::ranges::find(queue->kvs, session_.lease(), &client::KeyValue::lease);
-    if (own == queue->kvs.end()) return;
-    for (const client::KeyValue& other : queue->kvs) {
+    const std::vector<client::KeyValue>& queue = found->copies.own.candidates;
+    const auto own = std::ranges::find(queue, session_.lease(), &client::KeyValue::lease);
+    if (own == queue.end()) return;
+    for (const client::KeyValue& other : queue) {
       if (other.create_revision >= own->create_revision) continue;
       // The next round repeats a deletion that has failed.
       clusters_.destination.delete_range({.key = other.key}, kRequestTimeout, [](const auto&) {});
     }
-  };
-  clusters_.destination.range(range_of(election_.name() + '/'), kRequestTimeout, attempt_->wrap(done));
+  }));
 }
 
 // ---- The start of the copier
@@ -187,8 +178,8 @@ void Mirror::displace_others() {
 void Mirror::check_overlap() {
   if (!options_.prefixes.overlap()) return detect_loops();
   const client::Compare own =
-      is_demoting() ? *overwritable_->fence
-                    : client::Compare::value(leadership_->key, client::CompareResult::Equal, candidate_value(options_));
+      fence_ ? *fence_
+             : client::Compare::value(leadership_->key, client::CompareResult::Equal, candidate_value(options_));
   const client::TxnRequest request{.compare = {own}, .success = {{client::RangeRequest{.key = own.key}}}};
   clusters_.source.txn(request, kRequestTimeout, attempt_->wrap([this](const Result<client::TxnResponse>& response) {
     if (!response && response.error().code != Code::Refused) return on_error(described("source", response.error()));
@@ -198,7 +189,7 @@ void Mirror::check_overlap() {
 }
 
 void Mirror::detect_loops() {
-  if (is_demoting()) return copy();
+  if (fence_) return copy();
   LoopDetector::Handlers handlers;
   handlers.on_clear = [this] { copy(); };
   handlers.on_error = [this](const Error& error) { on_error(error); };
@@ -213,10 +204,20 @@ void Mirror::detect_loops() {
 void Mirror::copy() {
   inspect(clusters_, attempt_->wrap([this](const Result<Inspection>& found) {
     if (!found) return on_error(found.error());
-    Result<Copier::Start> start = plan_start(*found);
-    if (!start) return on_error(start.error());
-    if (options_.intent != Intent::Continue || found->stored.mod_revision == 0) return start_copier(*std::move(start));
-    auto proceed = [this, planned = *std::move(start)](const std::optional<std::string>& key) {
+    Result<Beginning> beginning = judge_copy(options_.mode, consent_, *found, options_.prefixes);
+    if (!beginning) return on_error(beginning.error());
+    if (!found->sees_other_copies) {
+      log_.warn("this mirror cannot see the promotion of an overlapping copy; let it read {} in the destination",
+                kMirrorRecords);
+    }
+    const bool is_spent = consent_ && consent_->is_spent(found->copies);
+    if (is_spent && progress_.comparisons == 0) {
+      log_.info("--overwrite is spent, because a mirror has written the copy since the start of this one");
+    }
+    Copier::Start start{.leadership = right_to_write(), .found = *found, .beginning = *std::move(beginning)};
+    const bool replaces_all = (consent_ && !is_spent) || options_.mode == Mode::Repair;
+    if (replaces_all || found->copies.own.stored.mod_revision == 0) return start_copier(std::move(start));
+    auto proceed = [this, planned = std::move(start)](const std::optional<std::string>& key) {
       if (key) {
         log_.warn(
             "another client has written {} in the copy, and changes of the source replace such writes; a "
@@ -233,44 +234,25 @@ void Mirror::start_copier(Copier::Start start) {
   Copier::Handlers handlers;
   handlers.on_error = [this](const Error& error) { on_error(error); };
   handlers.on_blocked = [this](const Error& error) {
-    if (!options_.once) return warn(error);
+    if (lasts(options_.mode)) return warn(error);
     timer_.start(Duration::zero(), [this, error] { stop(error); });
   };
   handlers.on_current = [this] {
     if (!problem_.empty()) log_.info("the copy is up to date again");
     problem_.clear();
-    options_.intent = Intent::Continue;
-    if (options_.once) complete();
+    if (!lasts(options_.mode)) complete();
   };
   copier_ = std::make_unique<Copier>(clusters_, std::move(start), progress_, log_, std::move(handlers));
 }
 
-Result<Copier::Start> Mirror::plan_start(const Inspection& found) {
-  if (options_.intent == Intent::Overwrite && found.stored.mod_revision != overwritable_->stored_at) {
-    log_.info("--overwrite is spent, because a mirror has written the copy since the start of this one");
-    options_.intent = Intent::Continue;
-  }
-  Copier::Start start{.leadership = right_to_write(), .found = found};
-  if (options_.intent == Intent::Overwrite && overwritable_->is_foreign) {
-    start.checkpoint = {.cluster = found.source.cluster_id, .prefix = options_.prefixes.source};
-  } else {
-    start.checkpoint = TRY(found.own_checkpoint(options_.prefixes));
-  }
-  if (options_.intent != Intent::Continue) {
-    start.comparison_reason = options_.intent == Intent::Overwrite ? "--overwrite" : "--repair";
-  } else if (start.checkpoint.revision == 0) {
-    start.comparison_reason = found.stored.mod_revision == 0 ? "there is no checkpoint" : "the last one is unfinished";
-  }
-  return start;
-}
-
-// ---- The end of a mirror with `once`
+// ---- The end of a mirror that does not last
 
 void Mirror::complete() {
+  CHECK(!fence_ || progress_.comparisons > 0, "a demotion under a fence begins with a comparison");
   if (progress_.comparisons == 0) {
     return confirm({.source = progress_.revision, .destination = progress_.destination_revision});
   }
-  if (!is_demoting()) return stop({});
+  if (!fence_) return stop({});
   copier_.reset();
   remove_fence(clusters_.destination, right_to_write(),
                attempt_->wrap([this](Result<> removed) { stop(std::move(removed)); }));
@@ -317,7 +299,7 @@ void Mirror::on_error(const Error& error) {
   if (!on_end_) return;
   const bool needs_operator = error.code == Code::Invalid || error.code == Code::Corrupt;
   const bool waits = !needs_operator || clusters_.destination.resumption().waits(error, client::Life::Running);
-  if (!waits || options_.once) return stop(error);
+  if (!waits || !lasts(options_.mode)) return stop(error);
   warn(error);
   // The longer pause spares the servers, because each check of a password is expensive.
   retry(needs_operator ? client::Backoff::kLongest : kPauseAfterError);

@@ -18,23 +18,11 @@
 
 namespace witan::mirror {
 
-enum class Intent : uint8_t {
-  Continue,  // from the checkpoint
-  // Compares all keys, whatever the destination has at the start of this mirror. The next write of any mirror spends
-  // this intent, so that the intent cannot erase the copy of a source that is lost later.
-  Overwrite,
-  // Takes the leadership from other mirrors, and compares all keys of a copy that could be continued. Requires `once`.
-  Repair,
-};
-
 struct Options {
   Prefixes prefixes;  // check() must accept them
   std::string name;   // shown in the election
   Duration ttl = seconds(10);
-  Intent intent = Intent::Continue;
-  bool once = false;  // the mirror ends when the copy has all changes from before its start, and at any error
-  // A demotion also overwrites a promoted copy, and ends its promotion. Requires Overwrite and `once`.
-  Demotion demotion = Demotion::None;
+  Mode mode = Mode::Follow;
   uint64_t id = 1;  // not 0; differs between all mirrors that could form a loop
 };
 
@@ -54,19 +42,11 @@ class Mirror {
   void measure(env::MetricPage& page) const;
 
  private:
-  // The destination as a mirror with Intent::Overwrite has first seen it.
-  struct Overwritable {
-    client::Revision stored_at = 0;  // the revision of the checkpoint; 0: none
-    bool is_foreign = false;         // no mirror of this source could continue the copy
-    // Only for a demotion, which writes under the fence and not as a leader, so that a failure leaves the fence.
-    std::optional<client::Compare> fence;
-  };
-
   // The steps of an attempt, in their order.
-  // Inspects the clusters if the intent depends on their state before the election.
+  // Inspects the clusters if the mode depends on their state before the election.
   void begin();
-  // Records the destination for Intent::Overwrite.
-  void plan_overwrite(const Inspection& found);
+  // Records what a mode that overwrites may replace, and checks the direction of a demotion.
+  void take_consent(const Inspection& found);
   // Compares all keys without a write, so that a key that cannot fit leaves no mixture of both states.
   void rehearse(const Inspection& found);
   // Reads whether other mirrors run.
@@ -84,9 +64,7 @@ class Mirror {
   // Inspects the clusters, and warns of the writes of other clients.
   void copy();
   void start_copier(Copier::Start start);
-  // Applies the intent to the state of the copy.
-  Result<Copier::Start> plan_start(const Inspection& found);
-  // Ends a mirror with `once` whose copier has all earlier changes.
+  // Ends a mirror that does not last, when its copier has all earlier changes.
   void complete();
   // Ends the mirror with a success only if the copy equals the source, because a checkpoint does not show the writes of
   // other clients.
@@ -94,9 +72,8 @@ class Mirror {
 
   // Runs a verification of this attempt. `done` runs in a later turn, so that it may end the attempt.
   void verify(Comparison::Revisions revisions, Function<void(const Findings&)> done);
-  bool is_demoting() const { return overwritable_ && overwritable_->fence; }
   // The condition of each write.
-  client::Compare right_to_write() const { return is_demoting() ? *overwritable_->fence : leadership_->owns(); }
+  client::Compare right_to_write() const { return fence_ ? *fence_ : leadership_->owns(); }
   // Logs a problem, unless it was the last one.
   void warn(const Error& error);
   // Ends the attempt, and begins another one if that can help.
@@ -106,8 +83,10 @@ class Mirror {
   void end_attempt();
 
   const Clusters clusters_;
-  Options options_;  // a spent intent becomes Intent::Continue
-  std::optional<Overwritable> overwritable_;
+  const Options options_;
+  std::optional<Consent> consent_;  // from the first inspection of a mode that overwrites
+  // A demotion of a fenced copy writes under that fence and not as a leader, so that a failure leaves the fence.
+  std::optional<client::Compare> fence_;
   Function<void(Result<>)> on_end_;  // null after the end
   const Logger log_;
   const Instant started_;

@@ -79,9 +79,7 @@ class MirrorTest : public testing::Test {
     }
     return *result;
   }
-  static Options demotion(Demotion kind = Demotion::Forced) {
-    return {.intent = Intent::Overwrite, .once = true, .demotion = kind};
-  }
+  static Options demotion() { return {.mode = Mode::ForcedFailback}; }
   int64_t refused_loops() const {
     return std::ranges::count_if(processes_, [](const Process& one) { return one.error().contains("close a loop"); });
   }
@@ -120,10 +118,10 @@ TEST_F(MirrorTest, MirrorThatKeepsTryingOutlastsDenialsButNotARestoredSource) {
 }
 
 TEST_F(MirrorTest, EarlyProgressNeitherMovesTheCheckpointNorEndsTheMirror) {
-  run({.once = true});
+  run({.mode = Mode::Once});
   fill(300);
   source_.hold_history_after(100);
-  const Process& mirror = run({.once = true});
+  const Process& mirror = run({.mode = Mode::Once});
   EXPECT_FALSE(mirror.end);
   EXPECT_EQ(checkpoint().revision, 100);
   source_.hold_history(false);
@@ -137,8 +135,8 @@ TEST_F(MirrorTest, OnceBesideARunningMirrorEndsWhenThatMirrorHasAllEarlierChange
   source_.hold_history(true);
   fill(3);
   source_.put("/b", "");
-  const Process& once = run({.once = true});
-  const Process& overwrite = run({.intent = Intent::Overwrite, .once = true});
+  const Process& once = run({.mode = Mode::Once});
+  const Process& overwrite = run({.mode = Mode::OverwriteOnce});
   EXPECT_FALSE(once.end || overwrite.end);
   source_.hold_history(false);
   settle();
@@ -169,7 +167,7 @@ TEST_F(MirrorTest, PartOfARevisionIsNotTakenForAnUnchangedCopy) {
   copy_.put("/a/1", "");
   copy_.put(checkpoint_key("/a/"), encode({.cluster = 1, .prefix = "/a/", .revision = 1, .partial = true}));
   source_.hold_history(true);
-  const Process& mirror = run({.once = true});
+  const Process& mirror = run({.mode = Mode::Once});
   EXPECT_FALSE(mirror.end);
   source_.hold_history(false);
   settle();
@@ -195,9 +193,9 @@ TEST_F(MirrorTest, FitsTheLimitsOfBothClusters) {
   fill(50, 1000);
   source_.set_limits({.response_bytes = 4000});
   copy_.set_limits({.operations = 8, .request_bytes = 2000, .response_bytes = 3000});
-  EXPECT_EQ(run({.once = true}).end, Result<>());
+  EXPECT_EQ(run({.mode = Mode::Once}).end, Result<>());
   fill(100, 500);
-  EXPECT_EQ(run({.once = true}).end, Result<>());
+  EXPECT_EQ(run({.mode = Mode::Once}).end, Result<>());
   EXPECT_TRUE(verify().value().equal());
 }
 
@@ -232,7 +230,7 @@ TEST_F(MirrorTest, RateLimitShortensTheTrainWithoutAnError) {
 TEST_F(MirrorTest, NamesAKeyThatCannotFitAndGoesOnOnceItIsGone) {
   copy_.set_limits({.request_bytes = 2000});
   source_.put("/a/large", std::string(3000, 'x'));
-  EXPECT_THAT(run({.once = true}).error(), HasSubstr("/a/large"));
+  EXPECT_THAT(run({.mode = Mode::Once}).error(), HasSubstr("/a/large"));
   const Process& mirror = run();
   source_.put("/a/large", "short");
   settle();
@@ -262,7 +260,7 @@ TEST_F(MirrorTest, SourceThatIsLostDuringAComparisonDoesNotEraseTheCopy) {
   fill(5);
   source_.put("/a/large", std::string(3000, 'x'));
   copy_.set_limits({.request_bytes = 2000});
-  run({.once = true});
+  run({.mode = Mode::Once});
   ASSERT_EQ(checkpoint().revision, 0);
   source_.restore(1, 1);
   EXPECT_THAT(run().error(), HasSubstr("has lost its data"));
@@ -283,8 +281,8 @@ TEST_F(MirrorTest, LargeKeyThatVanishesWithTheSourceDoesNotEraseTheCopy) {
 TEST_F(MirrorTest, OverwriteIsSpentByTheFirstCopyOfAnyMirror) {
   fill(5);
   copy_.put("/a/foreign", "");
-  start({.intent = Intent::Overwrite});
-  run({.intent = Intent::Overwrite});
+  start({.mode = Mode::Overwrite});
+  run({.mode = Mode::Overwrite});
   EXPECT_FALSE(copy_has("/a/foreign"));
   source_.restore(1, 1);
   settle();
@@ -295,7 +293,7 @@ TEST_F(MirrorTest, OverwriteIsSpentByTheFirstCopyOfAnyMirror) {
 TEST_F(MirrorTest, OverwriteThatBeganBesideAGoodCopyDoesNotEraseIt) {
   fill(5);
   Process& first = run();
-  const Process& second = run({.intent = Intent::Overwrite});
+  const Process& second = run({.mode = Mode::Overwrite});
   first.mirror->stop({});
   source_.restore(1, 1);
   settle();
@@ -309,7 +307,7 @@ TEST_F(MirrorTest, OverwriteOutlastsTheLeaseOfADeadMirror) {
   dead.source.pause(true);
   dead.destination.pause(true);
   source_.restore(1, 1);
-  EXPECT_EQ(run({.intent = Intent::Overwrite, .once = true}).end, Result<>());
+  EXPECT_EQ(run({.mode = Mode::OverwriteOnce}).end, Result<>());
   EXPECT_FALSE(copy_has("/a/0"));
 }
 
@@ -343,7 +341,7 @@ TEST_F(MirrorTest, VerificationCountsOnlyRealDifferencesWhileTheSourceChanges) {
 }
 
 TEST_F(MirrorTest, VerificationOfAStaleCopyFindsTheLaterChangesAndWritesNothing) {
-  run({.once = true});
+  run({.mode = Mode::Once});
   fill(2);
   source_.compact(source_.revision());
   const client::Revision before = copy_.revision();
@@ -368,7 +366,7 @@ TEST_F(MirrorTest, RepairWorksBesideRunningMirrorsWhichThenContinue) {
   const Process& active = run();
   const Process& waiting = run();
   copy_.erase("/a/1");
-  EXPECT_EQ(run({.intent = Intent::Repair, .once = true}).end, Result<>());
+  EXPECT_EQ(run({.mode = Mode::Repair}).end, Result<>());
   EXPECT_TRUE(copy_has("/a/1"));
   source_.put("/a/later", "");
   settle();
@@ -378,10 +376,10 @@ TEST_F(MirrorTest, RepairWorksBesideRunningMirrorsWhichThenContinue) {
 
 TEST_F(MirrorTest, RepairDoesNotEraseTheCopyOfALostSource) {
   fill(5);
-  run({.once = true});
+  run({.mode = Mode::Once});
   source_.restore(1, 1);
   EXPECT_THAT(verify().value().obstacle, HasSubstr("has lost its data"));
-  EXPECT_THAT(run({.intent = Intent::Repair, .once = true}).error(), HasSubstr("has lost its data"));
+  EXPECT_THAT(run({.mode = Mode::Repair}).error(), HasSubstr("has lost its data"));
   EXPECT_TRUE(copy_has("/a/0"));
 }
 
@@ -389,7 +387,7 @@ TEST_F(MirrorTest, RepairDoesNotEraseTheCopyOfALostSource) {
 
 TEST_F(MirrorTest, NoMirrorWritesToAPromotedCopy) {
   run();
-  run({.intent = Intent::Overwrite});
+  run({.mode = Mode::Overwrite});
   const auto change = [this] { source_.put("/a/x", std::to_string(source_.revision() + 1)); };
   change();
   settle();
@@ -401,8 +399,8 @@ TEST_F(MirrorTest, NoMirrorWritesToAPromotedCopy) {
   copy_.put("/a/x", "after the failover");
   change();
   start();
-  start({.intent = Intent::Overwrite, .once = true});
-  run({.intent = Intent::Repair, .once = true});
+  start({.mode = Mode::OverwriteOnce});
+  run({.mode = Mode::Repair});
   for (const Process& process : processes_) {
     EXPECT_TRUE(!process.mirror || process.error().contains("was promoted")) << process.log;
   }
@@ -410,15 +408,50 @@ TEST_F(MirrorTest, NoMirrorWritesToAPromotedCopy) {
   EXPECT_EQ(promote_copy().value().revision, last.revision);
 }
 
+TEST_F(MirrorTest, PromotionStopsTheMirrorsOfOverlappingPrefixesUntilTheirDemotion) {
+  const Prefixes narrower{"/a/db/", "/a/db/"};
+  source_.put("/a/db/x", "old");
+  run({.mode = Mode::Once});
+  const Process& leftover = start(source_, copy_, narrower, {.mode = Mode::Overwrite});
+  settle();
+  ASSERT_TRUE(promote_copy());
+  copy_.put("/a/db/x", "new");
+  source_.put("/a/db/x", "older");
+  for (const Mode mode : {Mode::Follow, Mode::OverwriteOnce, Mode::Repair, Mode::Failback}) {
+    for (const Prefixes& prefixes : {narrower, Prefixes{"/a", "/a"}}) {
+      const Process& refused = start(source_, copy_, prefixes, {.mode = mode});
+      settle();
+      EXPECT_THAT(refused.error(), HasSubstr("the overlapping copy \"/a/\" was promoted"));
+    }
+  }
+  EXPECT_THAT(leftover.error(), HasSubstr("was promoted"));
+  EXPECT_EQ(copy_.find("/a/db/x")->value, "new");
+
+  start(source_, copy_, narrower, demotion());
+  settle();
+  source_.put("/a/db/x", "later");
+  start(source_, copy_, narrower);
+  EXPECT_THAT(run().error(), HasSubstr("its copy was promoted"));
+  EXPECT_EQ(copy_.find("/a/db/x")->value, "later");
+}
+
+TEST_F(MirrorTest, ReportOfAFollowerOfTheCopyIsNoDifference) {
+  run({.mode = Mode::Once});
+  copy_.put("/a/shop/state/reports/0123456789abcdef-2a", "", 0x2a);
+  EXPECT_EQ(run({.mode = Mode::Once}).end, Result<>());
+  copy_.put("/a/shop/state/reports/0123456789abcdef-2b", "", 0x2a);
+  EXPECT_EQ(verify().value().extra, 1u);
+}
+
 TEST_F(MirrorTest, CopiesOfLeasedKeysOutlastTheMirrorAndEndWithThePromotion) {
   source_.put("/a/compared", "", 1);
   source_.put("/a/detached", "", 1);
-  run({.once = true});
+  run({.mode = Mode::Once});
   source_.put("/a/watched", "", 2);
   source_.put("/a/detached", "");
-  EXPECT_EQ(run({.once = true}).end, Result<>());
+  EXPECT_EQ(run({.mode = Mode::Once}).end, Result<>());
   copy_.end_lease(checkpoint().lease);  // as a restore does
-  EXPECT_EQ(run({.once = true}).end, Result<>());
+  EXPECT_EQ(run({.mode = Mode::Once}).end, Result<>());
   loop_.run_for(seconds(3600));
   EXPECT_TRUE(copy_has("/a/compared") && copy_has("/a/watched"));
   EXPECT_EQ(copy_.leases(), 1);
@@ -441,7 +474,7 @@ TEST_F(MirrorTest, RefusedLeaseStopsNoCopyAndIsRecorded) {
 }
 
 TEST_F(MirrorTest, DemotionThatCannotSucceedChangesNothing) {
-  run({.once = true});
+  run({.mode = Mode::Once});
   ASSERT_TRUE(promote_copy());
   copy_.put("/a/extra", "");
   Process& reverse = start(copy_, source_);
@@ -459,11 +492,11 @@ TEST_F(MirrorTest, DemotionThatCannotSucceedChangesNothing) {
   copy_.set_limits({});
   EXPECT_EQ(run(demotion()).end, Result<>());
   EXPECT_FALSE(copy_has("/a/extra"));
-  EXPECT_EQ(run({.once = true}).end, Result<>());
+  EXPECT_EQ(run({.mode = Mode::Once}).end, Result<>());
 }
 
 TEST_F(MirrorTest, PromotionAtAnyStepOfADemotionHolds) {
-  run({.once = true});
+  run({.mode = Mode::Once});
   copy_.put("/a/x", "new");
   for (int step = 0; step < 6; ++step) {
     ASSERT_TRUE(promote_copy());
@@ -477,22 +510,22 @@ TEST_F(MirrorTest, PromotionAtAnyStepOfADemotionHolds) {
     copy_.put("/a/x", "new");
     settle();
     EXPECT_NE(overtaken.error(), "") << step;
-    EXPECT_THAT(run({.intent = Intent::Overwrite}).error(), HasSubstr("was promoted")) << step;
+    EXPECT_THAT(run({.mode = Mode::Overwrite}).error(), HasSubstr("was promoted")) << step;
     EXPECT_EQ(copy_.find("/a/x")->value, "new") << step;
   }
 }
 
 TEST_F(MirrorTest, OnceFailsIfOtherClientsHaveMadeTheCopyDiffer) {
   fill(2);
-  run({.once = true});
+  run({.mode = Mode::Once});
   copy_.put("/a/extra", "");
   fill(3);
-  EXPECT_THAT(run({.once = true}).error(), HasSubstr("/a/extra"));
+  EXPECT_THAT(run({.mode = Mode::Once}).error(), HasSubstr("/a/extra"));
   source_.put("/a/extra", "");
-  EXPECT_EQ(run({.once = true}).end, Result<>());
+  EXPECT_EQ(run({.mode = Mode::Once}).end, Result<>());
   run();
   copy_.erase("/a/0");
-  EXPECT_THAT(run({.once = true}).error(), HasSubstr("1 missing"));
+  EXPECT_THAT(run({.mode = Mode::Once}).error(), HasSubstr("1 missing"));
 }
 
 // ---- Loops
@@ -502,7 +535,7 @@ TEST_F(MirrorTest, MirrorThatWouldCloseALoopEndsBeforeItWrites) {
   start(source_, copy_, {"/a/", "/b/"});
   start(copy_, third_, {"/", "/c/"});
   settle();
-  const Process& last = start(third_, source_, {"/c/b/", "/a/x/"}, {.intent = Intent::Overwrite});
+  const Process& last = start(third_, source_, {"/c/b/", "/a/x/"}, {.mode = Mode::Overwrite});
   settle();
   EXPECT_THAT(last.error(), HasSubstr("close a loop"));
   EXPECT_EQ(refused_loops(), 1);
@@ -533,7 +566,7 @@ TEST_F(MirrorTest, ChainsAndKeysThatReturnUnderAnotherPrefixAreNoLoop) {
   settle();
   EXPECT_NE(third_.find("/a/y/1"), nullptr);
   EXPECT_EQ(refused_loops(), 0);
-  start(third_, source_, {"/a/y/", "/a/x/"}, {.intent = Intent::Overwrite});
+  start(third_, source_, {"/a/y/", "/a/x/"}, {.mode = Mode::Overwrite});
   settle();
   EXPECT_THAT(processes_.back().error(), HasSubstr("close a loop"));
 }

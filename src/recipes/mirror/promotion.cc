@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "recipes/mirror/clusters.h"
+#include "recipes/mirror/judgement.h"
 
 namespace witan::mirror {
 namespace {
@@ -30,6 +31,51 @@ void end_copied_leases(client::Api& destination, const Checkpoint& checkpoint, c
   destination.revoke({.id = checkpoint.lease}, kRequestTimeout, std::move(revoked));
 }
 
+// The keys of the candidates are hexadecimal numbers, which sort before the fence.
+client::RequestOp delete_candidates(const std::string& prefix) {
+  return {client::DeleteRangeRequest{.key = election_name(prefix) + '/', .range_end = fence_key(prefix)}};
+}
+
+client::RequestOp put_fence(const std::string& prefix, uint64_t id) {
+  return {client::PutRequest{.key = fence_key(prefix), .value = fmt::format("{:x}", id)}};
+}
+
+// Stops the writers of the `others`, one copy at a time: an elected mirror by the loss of its key, and a demotion by a
+// new value of its fence. Each transaction also writes the own fence, which must be newer than their last checkpoint.
+void depose(client::Api& destination, const std::string& prefix, uint64_t id, std::vector<CopyRecords> others,
+            client::Api::Done<void> done) {
+  if (others.empty()) return done(Result<>());
+  const std::string other = others.back().prefix;
+  others.pop_back();
+  client::TxnRequest request{
+      .compare = {client::Compare::create_revision(fence_key(other), client::CompareResult::Greater, 0)},
+      .failure = {delete_candidates(other), delete_candidates(prefix), put_fence(prefix, id)},
+      .use_reserve = true};
+  request.success = request.failure;
+  request.success.push_back(put_fence(other, id));
+  auto next = [&destination, prefix, id, others = std::move(others),
+               done = std::move(done)](const Result<client::TxnResponse>& response) mutable {
+    response ? depose(destination, prefix, id, std::move(others), std::move(done)) : done(response.error());
+  };
+  destination.txn(request, kRequestTimeout, std::move(next));
+}
+
+// The records are read after the marks. So a mirror either has a key in this read, or inspects the copy after the
+// marks.
+void depose_overlapping(client::Api& destination, const std::string& prefix, uint64_t id, const Checkpoint& checkpoint,
+                        client::Api::Done<Checkpoint> done) {
+  client::Api::Done<void> finish = [&destination, checkpoint, done = std::move(done)](const Result<>& deposed) mutable {
+    if (!deposed) return done(described("destination", deposed.error()));
+    end_copied_leases(destination, checkpoint, std::move(done));
+  };
+  auto on_read = [&destination, prefix, id,
+                  finish = std::move(finish)](const Result<client::RangeResponse>& read) mutable {
+    if (!read) return finish(read.error());
+    depose(destination, prefix, id, Copies::around(prefix, read->kvs).overlapping, std::move(finish));
+  };
+  destination.range(range_of(std::string(kMirrorRecords)), kRequestTimeout, std::move(on_read));
+}
+
 // `records` should have the checkpoint. A busy mirror changes the checkpoint before the transaction arrives. So both
 // branches write the fence, and the second attempt meets no mirror.
 void write_marks(client::Api& destination, const std::string& prefix, uint64_t id,
@@ -40,18 +86,17 @@ void write_marks(client::Api& destination, const std::string& prefix, uint64_t i
   Result<Checkpoint> checkpoint = decode_checkpoint(stored->value);
   if (!checkpoint) return done(described("destination", checkpoint.error()));
   checkpoint->promoted = true;
-  // The keys of the candidates are hexadecimal numbers, which sort before the fence.
-  const client::DeleteRangeRequest candidates{.key = election_name(prefix) + '/', .range_end = fence_key(prefix)};
-  const client::PutRequest fence{.key = fence_key(prefix), .value = fmt::format("{:x}", id)};
+  const client::RequestOp candidates = delete_candidates(prefix);
+  const client::RequestOp fence = put_fence(prefix, id);
   const client::TxnRequest request{
       .compare = {client::Compare::mod_revision(key, client::CompareResult::Equal, stored->mod_revision)},
-      .success = {{client::PutRequest{.key = key, .value = encode(*checkpoint)}}, {candidates}, {fence}},
-      .failure = {{client::RangeRequest{.key = key}}, {candidates}, {fence}},
+      .success = {{client::PutRequest{.key = key, .value = encode(*checkpoint)}}, candidates, fence},
+      .failure = {{client::RangeRequest{.key = key}}, candidates, fence},
       .use_reserve = true};
   auto written = [&destination, prefix, id, checkpoint,
                   done = std::move(done)](const Result<client::TxnResponse>& response) mutable {
     if (!response) return done(described("destination", response.error()));
-    if (response->succeeded) return end_copied_leases(destination, *checkpoint, std::move(done));
+    if (response->succeeded) return depose_overlapping(destination, prefix, id, *checkpoint, std::move(done));
     if (response->range(0) == nullptr)
       return done(fail(Code::Unavailable, "the destination: the answer is incomplete"));
     write_marks(destination, prefix, id, response->range(0)->kvs, std::move(done));
@@ -77,13 +122,6 @@ void remove_fence(client::Api& destination, const client::Compare& fence, Functi
     done({});
   };
   destination.txn(request, kRequestTimeout, std::move(removed));
-}
-
-Error promoted_copy() {
-  return {
-      Code::Invalid,
-      "the destination: its copy was promoted for a failover, so no mirror may write there; only if the applications "
-      "use the source, and the destination has no write that you need, replace its keys with --demote"};
 }
 
 }  // namespace witan::mirror

@@ -5,7 +5,8 @@
 //   mirror fails, and no mirror is elected again, not even with --overwrite.
 // * The checkpoint gets another version. So a repair ends before it deletes the keys of the election.
 //
-// The promotion then ends Checkpoint::lease, and so deletes the locks and sessions of the source's clients.
+// The promotion then deposes the mirrors of overlapping prefixes, which find the fence at their next attempt. At last
+// it ends Checkpoint::lease, and so deletes the locks and sessions of the source's clients.
 #pragma once
 
 #include <cstdint>
@@ -24,8 +25,5 @@ void promote(client::Api& destination, const std::string& prefix, uint64_t id, c
 
 // Deletes the fence of the condition `fence`, unless a further promotion has replaced that fence.
 void remove_fence(client::Api& destination, const client::Compare& fence, Function<void(Result<>)> done);
-
-// The error of a mirror that finds a promoted copy.
-Error promoted_copy();
 
 }  // namespace witan::mirror

@@ -31,7 +31,7 @@ void rehearse_write(const Clusters& clusters, const Change& change, const Checkp
 
 void find_foreign_write(const Clusters& clusters, const Inspection& found,
                         Function<void(std::optional<std::string>)> done) {
-  const client::Revision stored_at = found.stored.mod_revision;
+  const client::Revision stored_at = found.copies.own.stored.mod_revision;
   client::TxnRequest request;
   for (client::RangeRequest& range : first_key_requests(clusters.prefixes.destination)) {
     range.min_mod_revision = stored_at + 1;

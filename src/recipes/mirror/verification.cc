@@ -52,13 +52,13 @@ void Verification::read_state() {
 
 void Verification::on_state(const Inspection& found) {
   const Instant now = clusters_.loop().now();
-  if (target_ == 0 || found.stored.mod_revision != stored_at_) stored_since_ = now;
+  if (target_ == 0 || found.copies.own.stored.mod_revision != stored_at_) stored_since_ = now;
   if (target_ == 0) target_ = found.source.revision;
-  stored_at_ = found.stored.mod_revision;
+  stored_at_ = found.copies.own.stored.mod_revision;
 
-  const Result<Checkpoint> checkpoint = found.continuable_checkpoint(clusters_.prefixes);
+  const Result<Checkpoint> checkpoint = continuable_checkpoint(found, clusters_.prefixes);
   const bool has_arrived = checkpoint && checkpoint->has_reached(target_);
-  const bool may_arrive = checkpoint && found.mirrors > 0 && now - stored_since_ < kMirrorPatience;
+  const bool may_arrive = checkpoint && !found.copies.own.candidates.empty() && now - stored_since_ < kMirrorPatience;
   if (!has_arrived && may_arrive) {
     report(
         fmt::format("waiting for the mirror, whose checkpoint has revision {} of {}", checkpoint->revision, target_));

@@ -16,7 +16,7 @@
 #include "foundation/base/log.h"
 #include "foundation/env/timer.h"
 #include "recipes/mirror/comparison.h"
-#include "recipes/mirror/inspection.h"
+#include "recipes/mirror/judgement.h"
 
 namespace witan::mirror {
 

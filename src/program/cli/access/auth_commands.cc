@@ -17,6 +17,8 @@
 namespace witan::cli {
 namespace {
 
+constexpr ExitMeaning kNoSuchUserOrRole{"4", "the user or the role does not exist"};
+
 using client::ErrorKind;
 
 struct AuthAdvice {
@@ -145,25 +147,34 @@ std::vector<Subcommand> auth_user_commands() {
        .summary = "Add a user",
        .help = "  witan auth user add web --role app --password-file web.txt\n\nThe user root gets the role root.\n",
        .parameters = {kAuthUser, no_password, kAuthPasswordFile, roles},
-       .run = run_add_user},
+       .run = run_add_user,
+       .exit_codes = {kNoSuchUserOrRole}},
       {.name = "user list", .summary = "List the users", .run = run_auth<auth_list_users>},
       {.name = "user show",
        .summary = "Show the roles of a user, with their rights",
        .parameters = {kAuthUser},
-       .run = run_auth<auth_show_user>},
-      {.name = "user delete", .summary = "Delete a user", .parameters = {kAuthUser}, .run = run_auth<auth_delete_user>},
+       .run = run_auth<auth_show_user>,
+       .exit_codes = {kNoSuchUserOrRole}},
+      {.name = "user delete",
+       .summary = "Delete a user",
+       .parameters = {kAuthUser},
+       .run = run_auth<auth_delete_user>,
+       .exit_codes = {kNoSuchUserOrRole}},
       {.name = "user passwd",
        .summary = "Change the password of a user, which ends the user's login tokens",
        .parameters = {kAuthUser, kAuthPasswordFile},
-       .run = run_auth<auth_change_password>},
+       .run = run_auth<auth_change_password>,
+       .exit_codes = {kNoSuchUserOrRole}},
       {.name = "user grant",
        .summary = "Give a role to a user",
        .parameters = {kAuthUser, kAuthRole},
-       .run = run_auth<auth_grant_role>},
+       .run = run_auth<auth_grant_role>,
+       .exit_codes = {kNoSuchUserOrRole}},
       {.name = "user revoke",
        .summary = "Take a role from a user",
        .parameters = {kAuthUser, kAuthRole},
-       .run = run_auth<auth_revoke_role>}};
+       .run = run_auth<auth_revoke_role>,
+       .exit_codes = {kNoSuchUserOrRole}}};
 }
 
 std::vector<Subcommand> auth_trial_commands() {
@@ -177,7 +188,8 @@ std::vector<Subcommand> auth_trial_commands() {
        .summary = "List who would have been denied what, on all members",
        .help = "The exit code is 0 only if all members have answered and nothing would have been denied.\n",
        .parameters = {clear},
-       .run = run_auth<auth_report_trial>},
+       .run = run_auth<auth_report_trial>,
+       .exit_codes = {{"1", "a request would have been denied, a member has not answered, or an error"}}},
       {.name = "trial stop", .summary = "End the trial; access control stays off", .run = run_auth<auth_stop_trial>}};
 }
 
@@ -187,11 +199,13 @@ std::vector<Subcommand> auth_role_commands() {
           {.name = "role show",
            .summary = "Show the rights of a role on keys",
            .parameters = {kAuthRole},
-           .run = run_auth<auth_show_role>},
+           .run = run_auth<auth_show_role>,
+           .exit_codes = {kNoSuchUserOrRole}},
           {.name = "role delete",
            .summary = "Delete a role, and take it from its users",
            .parameters = {kAuthRole},
-           .run = run_auth<auth_delete_role>},
+           .run = run_auth<auth_delete_role>,
+           .exit_codes = {kNoSuchUserOrRole}},
           {.name = "role grant",
            .summary = "Give a role a right on keys; a missing role is added",
            .help = "  witan auth role grant app readwrite /app/ --prefix\n"
@@ -202,7 +216,8 @@ std::vector<Subcommand> auth_role_commands() {
            .summary = "Take a right on keys from a role",
            .help = "  witan auth role revoke app /app/ --prefix\n",
            .parameters = {kAuthRole, kAuthKey, kAuthPrefix, kAuthEnd},
-           .run = run_auth<auth_revoke_right>}};
+           .run = run_auth<auth_revoke_right>,
+           .exit_codes = {kNoSuchUserOrRole}}};
 }
 
 }  // namespace
@@ -250,7 +265,8 @@ CommandFamily auth_commands() {
        .help = "  witan auth check web write /app/color\n\n"
                "The name anonymous stands for callers without credentials. The exit code is 1 if access is denied.\n",
        .parameters = {kAuthUser, auth_right_parameter("read|write"), kAuthKey},
-       .run = run_auth<auth_check>}};
+       .run = run_auth<auth_check>,
+       .exit_codes = {{"1", "access is denied, or an error"}, kNoSuchUserOrRole}}};
   for (const auto& group : {auth_user_commands(), auth_role_commands(), auth_trial_commands()})
     all.insert(all.end(), group.begin(), group.end());
   return {.name = "auth", .summary = "Manage users, roles and access control", .subcommands = std::move(all)};

@@ -196,7 +196,7 @@ Result<std::string> export_to_zookeeper(const Client& client, const Arguments& a
 int run_backup(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const Result<std::string> report = save_backup(client, arguments, command.json);
   if (report) return print_now(*report);
-  const int exit_code = fail_reading(command, "save the backup", report.error());
+  const int exit_code = fail_with_storage(command, "save the backup", report.error());
   const Code code = report.error().code;
   const bool may_lack_quorum = code == Code::Unavailable || code == Code::Timeout || code == Code::Unknown;
   if (may_lack_quorum && !arguments.has("--without-quorum") && !arguments.has("--data-dir"))
@@ -208,7 +208,7 @@ int run_backup(const Client& client, const ClientCommand& command, const Argumen
 template <auto kExport>
 int run_export(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const Result<std::string> report = kExport(client, arguments, command.json);
-  return report ? print_now(*report) : fail_reading(command, "export the data", report.error());
+  return report ? print_now(*report) : fail_with_storage(command, "export the data", report.error());
 }
 
 constexpr Parameter kFileParameter{
@@ -230,7 +230,9 @@ CommandFamily backup_command() {
             kBackupHelp,
             {kFileParameter, directory, without_quorum},
             Subcommand::Program::None,
-            run_backup}}};
+            run_backup,
+            {},
+            {{kFlagsOfConnection, Subcommand::Rule::IdleWith, "--data-dir"}}}}};
 }
 
 CommandFamily export_commands() {
@@ -245,13 +247,17 @@ CommandFamily export_commands() {
             kExportHelp,
             {kFileParameter, backup},
             Subcommand::Program::None,
-            run_export<export_to_etcd>},
+            run_export<export_to_etcd>,
+            {},
+            {{kFlagsOfConnection, Subcommand::Rule::IdleWith, "--backup"}}},
            {"zookeeper",
             "Write a data directory from which ZooKeeper starts.",
             kZooKeeperExportHelp,
             {target, backup, member},
             Subcommand::Program::None,
-            run_export<export_to_zookeeper>}}};
+            run_export<export_to_zookeeper>,
+            {},
+            {{kFlagsOfConnection, Subcommand::Rule::IdleWith, "--backup --data-dir"}}}}};
 }
 
 }  // namespace witan::cli

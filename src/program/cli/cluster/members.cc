@@ -24,6 +24,8 @@
 namespace witan::cli {
 namespace {
 
+constexpr ExitMeaning kNoSuchMember{"4", "the member does not exist"};
+
 namespace pb = etcdserverpb;
 using Members = google::protobuf::RepeatedPtrField<pb::Member>;
 using client::ErrorKind;
@@ -251,11 +253,31 @@ CommandFamily member_commands() {
       "member",
       "List, add, promote, remove and move members.",
       {{"list", "Print the members.", kMemberHelp, {}, kNone, run_member_action<list_members>},
-       {"can-stop", "Check that a quorum works without a member.", kMemberHelp, {member}, kNone, run_can_stop},
+       {"can-stop",
+        "Check that a quorum works without a member.",
+        kMemberHelp,
+        {member},
+        kNone,
+        run_can_stop,
+        {{"0", "the member can stop"},
+         {"3", "the member must keep running"},
+         {"4", "only a part of the cluster could be seen, or the member does not exist"}}},
        {"add", "Add a member.", kMemberHelp, {name, urls, learner}, kNone, run_member_action<add_member>},
-       {"promote", "Give a learner a vote.", kMemberHelp, {member}, kNone, run_member_action<promote_member>},
-       {"remove", "Remove a member.", kMemberHelp, {member}, kNone, run_member_action<remove_member>},
-       {"update", "Change the peer address.", kMemberHelp, {member, urls}, kNone, run_member_action<update_member>}}};
+       {"promote",
+        "Give a learner a vote.",
+        kMemberHelp,
+        {member},
+        kNone,
+        run_member_action<promote_member>,
+        {kNoSuchMember}},
+       {"remove", "Remove a member.", kMemberHelp, {member}, kNone, run_member_action<remove_member>, {kNoSuchMember}},
+       {"update",
+        "Change the peer address.",
+        kMemberHelp,
+        {member, urls},
+        kNone,
+        run_member_action<update_member>,
+        {kNoSuchMember}}}};
 }
 
 }  // namespace witan::cli

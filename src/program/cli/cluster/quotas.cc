@@ -100,9 +100,6 @@ void warn_of_dropped_limits(const witanpb::Quota& old, const Arguments& argument
 }
 
 int set_quota(const Client& client, const ClientCommand& command, const Arguments& arguments) {
-  if (!arguments.has("--bytes") && !arguments.has("--keys") && !arguments.has("--memory")) {
-    return fail_usage("a quota needs --memory, or --bytes, --keys or both");
-  }
   const Result<std::string> answer = call_member(client, "/witan.Quotas/List", "", client::Api::Effect::Reads);
   if (!answer) return fail_reading(command, "change the quota", answer.error());
   const int code = change_quota(client, command, arguments);
@@ -147,12 +144,25 @@ CommandFamily quota_commands() {
   const Parameter keys{"--keys", Kind::Number, "the limit for the number of keys", "N"};
   const Parameter memory{"--memory", Kind::Bytes, "the limit for keys, values, metadata and history", "SIZE"};
   constexpr auto kNone = Subcommand::Program::None;
-  return {
-      "quota",
-      "Limit the bytes, the keys and the memory of a prefix.",
-      {{"set", "Set or replace the quota of a prefix.", kQuotaHelp, {prefix, bytes, keys, memory}, kNone, set_quota},
-       {"list", "Print the quotas with their usage.", kQuotaHelp, {}, kNone, list_quotas},
-       {"remove", "Remove the quota of a prefix.", kQuotaHelp, {prefix}, kNone, remove_quota}}};
+  return {"quota",
+          "Limit the bytes, the keys and the memory of a prefix.",
+          {{"set",
+            "Set or replace the quota of a prefix.",
+            kQuotaHelp,
+            {prefix, bytes, keys, memory},
+            kNone,
+            set_quota,
+            {},
+            {{"--bytes --keys --memory", Subcommand::Rule::AtLeastOne, "",
+              "a quota needs --memory, or --bytes, --keys or both"}}},
+           {"list", "Print the quotas with their usage.", kQuotaHelp, {}, kNone, list_quotas},
+           {"remove",
+            "Remove the quota of a prefix.",
+            kQuotaHelp,
+            {prefix},
+            kNone,
+            remove_quota,
+            {{"4", "the prefix has no quota"}}}}};
 }
 
 }  // namespace witan::cli

@@ -142,7 +142,8 @@ The holder loses all its locks and ephemeral keys, and its program may keep work
             .summary = "End a lease of etcd, or a session of ZooKeeper or Consul.",
             .help = kHelp,
             .parameters = {{"HOLDER", Parameter::Kind::Name, "the id, as `witan list locks` prints it", {}, true}},
-            .run = run_session_end}}};
+            .run = run_session_end,
+            .exit_codes = {{"4", "the lease or session does not exist"}}}}};
 }
 
 }  // namespace witan::cli

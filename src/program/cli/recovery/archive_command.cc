@@ -276,7 +276,7 @@ Result<int> use_archive(const Client& client, const ClientCommand& command, cons
 int run_archive(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const Result<int> code = use_archive(client, command, arguments);
   return code ? *code
-              : fail_reading(command, arguments.has("--verify") ? "verify the archive" : "archive", code.error());
+              : fail_with_storage(command, arguments.has("--verify") ? "verify the archive" : "archive", code.error());
 }
 
 constexpr std::string_view kArchiveHelp = R"(Examples:
@@ -308,7 +308,17 @@ CommandFamily archive_command() {
       {"--once", Kind::Switch, "end as soon as the archive is up to date"},
       kKeepTrying,
       {"--verify", Kind::Switch, "only check the files"}};
-  return {"archive", kSummary, {{"", kSummary, kArchiveHelp, parameters, Subcommand::Program::None, run_archive}}};
+  return {"archive",
+          kSummary,
+          {{"",
+            kSummary,
+            kArchiveHelp,
+            parameters,
+            Subcommand::Program::None,
+            run_archive,
+            {{"3", "with --verify: a file is damaged or missing"}},
+            {{"--keep --full-every --interval --once", Subcommand::Rule::IdleWith, "--verify"},
+             {kFlagsOfConnection, Subcommand::Rule::IdleWith, "--verify"}}}}};
 }
 
 }  // namespace witan::cli

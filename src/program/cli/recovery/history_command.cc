@@ -107,7 +107,16 @@ CommandFamily history_command() {
       {"--from", Kind::Name, kFromFlagHelp, "BACKUP"},
       {"--key-file", Kind::Name, kKeyFileHelp, "FILE"},
       {"--history", Kind::Name, kHistoryFlagHelp, "ID"}};
-  return {"history", kSummary, {{"", kSummary, kKeyHistoryHelp, parameters, Subcommand::Program::None, run_history}}};
+  return {"history",
+          kSummary,
+          {{"",
+            kSummary,
+            kKeyHistoryHelp,
+            parameters,
+            Subcommand::Program::None,
+            run_history,
+            {},
+            {{kFlagsOfConnection, Subcommand::Rule::IdleWith, "--from"}}}}};
 }
 
 }  // namespace witan::cli

@@ -321,7 +321,7 @@ class UndoRun {
 };
 
 int fail_undo(const ClientCommand& command, const Arguments& arguments, const Error& error) {
-  fail_reading(command, "undo", error);
+  fail_with_storage(command, "undo", error);
   switch (client::error_kind(error)) {
     case client::ErrorKind::PrefixMemoryFull:
       print_error("For an undo, raise the limit: a compaction also removes the state that you want back.");
@@ -365,8 +365,6 @@ int run_undo(const Client& client, const ClientCommand& command, const Arguments
   // An unset variable in a script must not take back all keys.
   if (arguments.text("PREFIX").empty() && !arguments.has("--everything"))
     return fail_usage("the empty prefix needs --everything");
-  if (!arguments.has("--to") && !arguments.has("--from"))
-    return fail_usage("undo needs --to or --from; `witan history` lists the revisions");
   const Result<undo::Moment> moment =
       arguments.has("--to") ? parse_moment("--to", arguments.text("--to")) : undo::Moment();
   if (!moment) return fail_usage(moment.error().message);
@@ -437,7 +435,19 @@ CommandFamily undo_command() {
       {"--everything", Kind::Switch, "accept the empty PREFIX, which all keys have"},
       {"--all", Kind::Switch, "list all keys, and not only 20 of each kind"},
       {"--yes", Kind::Switch, "do not ask for confirmation"}};
-  return {"undo", kSummary, {{"", kSummary, kUndoHelp, parameters, Subcommand::Program::None, run_undo}}};
+  return {"undo",
+          kSummary,
+          {{"",
+            kSummary,
+            kUndoHelp,
+            parameters,
+            Subcommand::Program::None,
+            run_undo,
+            {{"3", "a key could not be put back"}},
+            {{"--to --from", Subcommand::Rule::AtLeastOne, "",
+              "undo needs --to or --from; `witan history` lists the revisions"},
+             {"--key-file --history", Subcommand::Rule::IdleWithout, "--from"},
+             {"--all", Subcommand::Rule::IdleWith, "--json"}}}}};
 }
 
 }  // namespace witan::cli

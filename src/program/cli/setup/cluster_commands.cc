@@ -318,7 +318,8 @@ linked datacenters need before the next one. `witan status` names the members th
         .parameters = {kClusterFile,
                        {"CONTEXT", Kind::Name, "a name or a file"},
                        {"--force", Kind::Switch, "also change a context that trusts none of them yet"}},
-        .run = run_on_files<trust_cluster>},
+        .run = run_on_files<trust_cluster>,
+        .rules = {{"--force", Subcommand::Rule::IdleWithout, "CONTEXT"}}},
        {.name = "context",
         .summary = "Write the operator's context again, also on another machine",
         .help =

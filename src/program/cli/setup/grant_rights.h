@@ -14,9 +14,11 @@ namespace witan::cli {
 inline constexpr std::string_view kRuleOfAdmin = "acl = \"write\"\n";
 
 struct GrantedRights {
-  std::vector<KeyGrant> keys;      // for all APIs; a range may occur twice
-  std::set<std::string> rules;     // lines of a policy, for Consul's API
-  std::vector<std::string> roles;  // built-in roles
+  bool empty() const { return keys.empty() && rules.empty() && roles.empty(); }
+
+  std::vector<KeyGrant> keys{};      // for all APIs; a range may occur twice
+  std::set<std::string> rules{};     // lines of a policy, for Consul's API
+  std::vector<std::string> roles{};  // built-in roles
 };
 
 // Such a name is valid for a user, a role, a policy, a node and a file, and needs no escapes in the registry's keys.

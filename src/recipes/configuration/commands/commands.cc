@@ -9,6 +9,9 @@
 namespace witan::cli {
 namespace {
 
+constexpr ExitMeaning kFollowerIsBehind{"3", "a follower does not use the active version"};
+constexpr ExitMeaning kNoSuchVersion{"4", "the configuration or the version does not exist"};
+
 constexpr Parameter kConfigName{.name = "NAME",
                                 .kind = Parameter::Kind::Name,
                                 .help = "the configuration, such as /config/limits",
@@ -86,35 +89,43 @@ CommandFamily config_commands() {
            .summary = "Offer a new version to the followers, and activate it if all accept",
            .help = kConfigPushHelp,
            .parameters = config_push_parameters(file),
-           .run = config_push},
+           .run = config_push,
+           .exit_codes = {kFollowerIsBehind, kSignalOfCommand},
+           .rules = {{"--canary-time", Subcommand::Rule::Needs, "--canary", "--canary-time needs --canary PERCENT"}}},
           {.name = "follow",
            .summary = "Keep a file equal to the active version, until a signal arrives",
            .help = kConfigFollowHelp,
            .parameters = config_follow_parameters(),
-           .run = config_follow},
+           .run = config_follow,
+           .rules = {{"--limit", Subcommand::Rule::IdleWithout, "--check --reload"}}},
           {.name = "status",
            .summary = "Show the active version, and the version that each follower uses",
            .help = "The exit code is 3 if a key is unreadable or a follower rejects the active version, and 4 if\n"
                    "the configuration has neither a version nor a follower.\n",
            .parameters = {kConfigName},
-           .run = config_status},
+           .run = config_status,
+           .exit_codes = {{"3", "a follower does not use the active version, or a key is unreadable"}, kNoSuchVersion}},
           {.name = "history",
            .summary = "List the last 16 activated versions",
            .help = "The exit code is 4 if no version was activated.\n",
            .parameters = {kConfigName},
-           .run = config_history},
+           .run = config_history,
+           .exit_codes = {kNoSuchVersion}},
           {.name = "get",
            .summary = "Print the bytes of a version",
            .help = "  witan config get /config/limits 7 | diff - limits.toml\n",
            .parameters = {kConfigName, config_version_parameter("a version of the history (default: the active one)")},
-           .run = config_get},
+           .run = config_get,
+           .exit_codes = {kNoSuchVersion}},
           {.name = "rollback",
            .summary = "Push the bytes of an earlier version again",
            .help = "The bytes become a new version, which the followers check as in `witan config push`. A second\n"
                    "rollback without VERSION therefore undoes the first one.\n",
            .parameters = config_push_parameters(
                config_version_parameter("a version of the history (default: the one before the active one)")),
-           .run = config_rollback},
+           .run = config_rollback,
+           .exit_codes = {kFollowerIsBehind, kNoSuchVersion, kSignalOfCommand},
+           .rules = {{"--canary-time", Subcommand::Rule::Needs, "--canary", "--canary-time needs --canary PERCENT"}}},
       }};
 }
 

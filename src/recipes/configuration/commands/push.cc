@@ -107,9 +107,6 @@ int print_push_result(const ClientCommand& command, std::string_view task, const
 // Pushes `bytes`, or rolls back without them. A signal abandons the push.
 int run_config_push(const Client& client, const ClientCommand& command, const Arguments& arguments,
                     std::optional<std::string> bytes) {
-  if (arguments.has("--canary-time") && !arguments.has("--canary")) {
-    return fail_usage("--canary-time needs --canary PERCENT");
-  }
   SignalQueue signals;
   const std::stop_source stop;
   PushOptions options{

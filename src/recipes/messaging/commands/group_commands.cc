@@ -193,10 +193,6 @@ int call_group(const Client& client, const ClientCommand& command, const Argumen
   const std::string method = arguments.text("METHOD");
   const std::string task = "call " + one_line_of(method);
   const bool all = arguments.has("--all");
-  const int targets = int{all} + int{arguments.has("--to")} + int{arguments.has("--by-key")};
-  if (targets > 1 || (all && arguments.has("--idempotent"))) {
-    return fail_usage("use only one of --to, --by-key and --all; --idempotent has no effect with --all");
-  }
   Result<std::string> body = message_body(arguments, kMaxCallBody);
   if (!body) return fail_without_advice(task, body.error());
   const Messenger node = group_visitor(client, arguments);
@@ -269,7 +265,8 @@ Subcommand join_subcommand() {
            kCallKey,
            kCallCrl},
           Subcommand::Program::Required,
-          join_group};
+          join_group,
+          {kWaitHasPassed, kProgramNotExecutable, kProgramNotFound, kSignalOfCommand}};
 }
 
 Subcommand call_subcommand() {
@@ -289,7 +286,10 @@ Subcommand call_subcommand() {
            kCallKey,
            kCallCrl},
           Subcommand::Program::None,
-          call_group};
+          call_group,
+          {},
+          {{"--to --by-key --all", Subcommand::Rule::AtMostOne, "", "use only one of --to, --by-key and --all"},
+           {"--idempotent", Subcommand::Rule::Excludes, "--all", "--idempotent has no effect with --all"}}};
 }
 
 }  // namespace

@@ -104,116 +104,165 @@ Result<Connection> destination_of(const Arguments& arguments) {
                      .user = arguments.text("--to-user", user == nullptr ? "" : user)}};
 }
 
-// The loop, the log and the connections of one mirror or verification.
-struct MirrorProcess {
-  Result<> open(const ClientCommand& command, const Arguments& arguments) {
-    const std::string prefix = arguments.text("PREFIX");
-    prefixes = {.source = prefix, .destination = arguments.text("--to-prefix", prefix)};
-    TRY(prefixes.check());
-    sink =
-        os::make_log_sink({.format = command.json ? os::LogFormat::Json : os::LogFormat::Text, .waiting_lines = 256});
-    if (!arguments.has("--promote")) {
-      TRY(source.open(loop, network, command.connection));
-      source.channel->extend_timeouts_while_receiving();  // the mirror has no lease in the source
-    }
-    return destination.open(loop, network, TRY(destination_of(arguments)));
-  }
-  Logger log() const { return {sink.get(), "mirror"}; }
+// The loop, the log and the connections of the command.
+class MirrorProcess {
+ public:
+  MirrorProcess(const ClientCommand& command, const Arguments& arguments) : command_(command), arguments_(arguments) {}
 
-  mirror::Prefixes prefixes;
-  std::unique_ptr<LogSink> sink;
-  os::Network network{os::NetworkOptions{.drops_undelivered = true}};
-  os::Loop loop{"mirror"};
-  MirrorEnd source;
-  MirrorEnd destination;
+  Result<mirror::Progress> run_mirror(mirror::Mode mode);
+  Result<mirror::Findings> verify();
+  Result<mirror::Checkpoint> promote();
+  // Reads the names of all keys of the copy. Follows promote().
+  Result<std::vector<std::string>> find_cautions();
+
+  // Prints the error of the last operation, with the advice for the cluster that has failed.
+  int print_failure(std::string_view task, const Error& error) const;
+
+ private:
+  Result<> open_once() {
+    if (sink_ != nullptr) return {};
+    const std::string prefix = arguments_.text("PREFIX");
+    prefixes_ = {.source = prefix, .destination = arguments_.text("--to-prefix", prefix)};
+    TRY(prefixes_.check());
+    const os::LogFormat format = command_.json ? os::LogFormat::Json : os::LogFormat::Text;
+    sink_ = os::make_log_sink({.format = format, .waiting_lines = 256});
+    if (!arguments_.has("--promote")) {
+      TRY(source_.open(loop_, network_, command_.connection));
+      source_.channel->extend_timeouts_while_receiving();  // the mirror has no lease in the source
+    }
+    return destination_.open(loop_, network_, TRY(destination_of(arguments_)));
+  }
+
+  // Runs the loop until the argument of `start` gets a result, or until a signal, which gives `at_signal`. That
+  // argument may be copied, and ignores later calls.
+  template <class T, class Start>
+  Result<T> run_until_done(Result<T> at_signal, Start start) {
+    const auto result = std::make_shared<std::optional<Result<T>>>();
+    const auto end = [this, result](Result<T> ended) {
+      if (*result) return;
+      if (!ended) blames_destination_ = destination_.api->has_last_call_failed();
+      *result = std::move(ended);
+      loop_.stop();
+    };
+    const os::Signals signals(loop_, [&](int /*number*/) { end(at_signal); });
+    start(end);
+    loop_.run();
+    return **result;
+  }
+  Logger log() const { return {sink_.get(), "mirror"}; }
+
+  const ClientCommand& command_;
+  const Arguments& arguments_;
+  mirror::Prefixes prefixes_;
+  std::unique_ptr<LogSink> sink_;
+  os::Network network_{os::NetworkOptions{.drops_undelivered = true}};
+  os::Loop loop_{"mirror"};
+  MirrorEnd source_;
+  MirrorEnd destination_;
+  bool blames_destination_ = false;
 };
 
-mirror::Demotion demotion_of(const Arguments& arguments) {
-  if (!arguments.has("--demote")) return mirror::Demotion::None;
-  return arguments.has("--overwrite") ? mirror::Demotion::Forced : mirror::Demotion::Failback;
-}
-
-Result<mirror::Progress> mirror_until_end(const ClientCommand& command, const Arguments& arguments,
-                                          mirror::Intent intent) {
-  MirrorProcess process;
-  TRY(process.open(command, arguments));
-  const bool demotes = arguments.has("--demote");
-  const mirror::Options options{.prefixes = process.prefixes,
+Result<mirror::Progress> MirrorProcess::run_mirror(mirror::Mode mode) {
+  TRY(open_once());
+  const mirror::Options options{.prefixes = prefixes_,
                                 .name = os::describe_host().name,
-                                .ttl = arguments.duration("--ttl", seconds(10)),
-                                .intent = intent,
-                                .once = arguments.has("--once") || intent == mirror::Intent::Repair || demotes,
-                                .demotion = demotion_of(arguments),
+                                .ttl = arguments_.duration("--ttl", seconds(10)),
+                                .mode = mode,
                                 .id = os::random_seed() | 1U};
-  client::Api& destination = *process.destination.api;
-  if (command.keep_trying) destination.resumption().keep_trying();
-  Result<> result;
-  // The end of the session lets the next mirror take over at once.
-  const auto end = [&](Result<> ended) {
-    result = std::move(ended);
-    destination.close_sessions();
-    destination.flush(seconds(1), [&] { process.loop.stop(); });
-  };
-  mirror::Mirror running(*process.source.api, destination, options, end, process.log());
+  client::Api& destination = *destination_.api;
+  if (command_.keep_trying) destination.resumption().keep_trying();
+  std::optional<mirror::Mirror> running;
   std::optional<client::Reporter> reporter;
-  if (!options.once) {
-    const auto on_denied = [log = process.log()] {
-      log.warn("`witan status` cannot report this mirror; let it write {} in the destination", mirror::kMirrorRecords);
-    };
-    reporter.emplace(destination, mirror::folder_of_copy(process.prefixes.destination), /*host=*/"",
-                     client::Reporter::Handlers{[&running] { return running.is_failing(); }, on_denied});
-  }
-  MetricsPort metrics(process.loop, running);
-  if (arguments.has("--metrics-listen")) TRY(metrics.open(process.network, arguments.text("--metrics-listen")));
-  const os::Signals signals(process.loop, [&](int /*number*/) {
-    running.stop(options.once ? fail(Code::Unavailable, "it was stopped before the copy was complete") : Result<>());
+  std::optional<MetricsPort> metrics;
+  const Result<> at_signal =
+      lasts(mode) ? Result<>() : fail(Code::Unavailable, "it was stopped before the copy was complete");
+  Result<> result = run_until_done(at_signal, [&](const auto& end) {
+    running.emplace(*source_.api, destination, options, end, log());
+    if (lasts(mode)) {
+      const auto on_denied = [log = log()] {
+        log.warn("`witan status` cannot report this mirror; let it write {} in the destination",
+                 mirror::kMirrorRecords);
+      };
+      reporter.emplace(destination, mirror::folder_of_copy(prefixes_.destination), /*host=*/"",
+                       client::Reporter::Handlers{[&running] { return running->is_failing(); }, on_denied});
+    }
+    if (!arguments_.has("--metrics-listen")) return;
+    const Result<> listens = metrics.emplace(loop_, *running).open(network_, arguments_.text("--metrics-listen"));
+    if (!listens) end(listens);
   });
-  process.loop.run();
+  // The end of the session lets the next mirror take over at once.
+  running->stop(result);
+  destination.close_sessions();
+  (void)run_until_done(Result<>(), [&](const auto& end) { destination.flush(seconds(1), [end] { end({}); }); });
   TRY(std::move(result));
-  return running.progress();
+  return running->progress();
 }
 
-Result<mirror::Findings> verify_copy(const ClientCommand& command, const Arguments& arguments) {
-  MirrorProcess process;
-  TRY(process.open(command, arguments));
-  Result<mirror::Findings> result = fail(Code::Unavailable, "it was stopped before all keys were compared");
-  const auto end = [&](Result<mirror::Findings> findings) {
-    result = std::move(findings);
-    process.loop.stop();
-  };
-  mirror::Verification running({*process.source.api, *process.destination.api, process.prefixes}, end, process.log());
-  const os::Signals signals(process.loop, [&](int /*number*/) { process.loop.stop(); });
-  process.loop.run();
-  return result;
+Result<mirror::Findings> MirrorProcess::verify() {
+  TRY(open_once());
+  std::optional<mirror::Verification> running;
+  const Error stopped{Code::Unavailable, "it was stopped before all keys were compared"};
+  return run_until_done<mirror::Findings>(stopped, [&](const auto& end) {
+    running.emplace(mirror::Clusters{*source_.api, *destination_.api, prefixes_}, end, log());
+  });
 }
 
-int fail_mirror(const ClientCommand& command, const Arguments& arguments, std::string_view task, const Error& error) {
+Result<mirror::Checkpoint> MirrorProcess::promote() {
+  TRY(open_once());
+  const Error stopped{Code::Unknown, "it was stopped; repeat the command"};
+  return run_until_done<mirror::Checkpoint>(stopped, [&](const auto& end) {
+    mirror::promote(*destination_.api, prefixes_.destination, os::random_seed(), end);
+  });
+}
+
+Result<std::vector<std::string>> MirrorProcess::find_cautions() {
+  client::RangeRequest names = mirror::range_of(prefixes_.destination);
+  names.keys_only = true;
+  client::Pager pager(*destination_.api, names, client::Pager::Revisions::Latest);
+  mirror::Cautions cautions;
+  return run_until_done<std::vector<std::string>>(Error{Code::Unknown, "it was stopped"}, [&](const auto& end) {
+    pager.read_rest([&cautions, end](const Result<client::RangeResponse>& page) {
+      if (!page) return end(page.error());
+      for (const client::KeyValue& entry : page->kvs) {
+        if (!entry.key.starts_with(mirror::kOwnKeys)) cautions.add_key(entry.key);
+      }
+      if (!page->more) end(cautions.sentences());
+    });
+  });
+}
+
+int MirrorProcess::print_failure(std::string_view task, const Error& error) const {
   constexpr ConnectionWords kDestination{"--to-context", "--to", "--to-cacert, --to-cert and --to-key",
                                          "--to-user NAME:PASSWORD"};
   fail_without_advice(task, error);
-  if (!error.message.starts_with("the destination")) {
-    print_advice(advice_for_refusal(command.connection, error));
-  } else if (const Result<Connection> destination = destination_of(arguments)) {
+  if (!blames_destination_) {
+    print_advice(advice_for_refusal(command_.connection, error));
+  } else if (const Result<Connection> destination = destination_of(arguments_)) {
     print_advice(advice_for_refusal(*destination, error, kDestination));
   }
   return kError;
 }
 
+mirror::Mode mode_of(const Arguments& arguments) {
+  using enum mirror::Mode;
+  const bool overwrites = arguments.has("--overwrite");
+  if (arguments.has("--demote")) return overwrites ? ForcedFailback : Failback;
+  if (arguments.has("--once")) return overwrites ? OverwriteOnce : Once;
+  return overwrites ? Overwrite : Follow;
+}
+
 int run_verification(const ClientCommand& command, const Arguments& arguments) {
-  if (arguments.has("--demote")) return fail_usage("--verify does not go with --demote");
-  if (arguments.has("--overwrite")) {
-    return fail_usage("--verify does not go with --overwrite; use --verify --repair, or --overwrite --once");
-  }
   for (const std::string_view flag : {"--ttl", "--metrics-listen"}) {
     if (!arguments.has(flag) || arguments.has("--repair")) continue;
     print_error(fmt::format("witan: warning: {} has no effect with --verify", flag));
   }
-  const Result<mirror::Findings> findings = verify_copy(command, arguments);
-  if (!findings) return fail_mirror(command, arguments, "verify the copy", findings.error());
+  MirrorProcess process(command, arguments);
+  const Result<mirror::Findings> findings = process.verify();
+  if (!findings) return process.print_failure("verify the copy", findings.error());
   std::optional<mirror::Progress> repair;
   if (!findings->equal() && arguments.has("--repair")) {
-    const Result<mirror::Progress> progress = mirror_until_end(command, arguments, mirror::Intent::Repair);
-    if (!progress) return fail_mirror(command, arguments, "repair the copy", progress.error());
+    const Result<mirror::Progress> progress = process.run_mirror(mirror::Mode::Repair);
+    if (!progress) return process.print_failure("repair the copy", progress.error());
     repair = *progress;
   }
   const int printed = print_now(command.json ? findings_json(*findings, repair) : findings_text(*findings, repair));
@@ -221,58 +270,16 @@ int run_verification(const ClientCommand& command, const Arguments& arguments) {
   return kCopyDiffers;
 }
 
-Result<mirror::Checkpoint> promote_copy(const ClientCommand& command, const Arguments& arguments) {
-  Result<mirror::Checkpoint> result = fail(Code::Unknown, "it was stopped; repeat the command");
-  MirrorProcess process;
-  TRY(process.open(command, arguments));
-  const auto end = [&](Result<mirror::Checkpoint> checkpoint) {
-    result = std::move(checkpoint);
-    process.loop.stop();
-  };
-  mirror::promote(*process.destination.api, process.prefixes.destination, os::random_seed(), end);
-  const os::Signals signals(process.loop, [&](int /*number*/) { process.loop.stop(); });
-  process.loop.run();
-  return result;
-}
-
-// Reads the names of all keys of the copy.
-Result<std::vector<std::string>> find_cautions(const ClientCommand& command, const Arguments& arguments) {
-  MirrorProcess process;
-  TRY(process.open(command, arguments));
-  client::RangeRequest names = mirror::range_of(process.prefixes.destination);
-  names.keys_only = true;
-  client::Pager pager(*process.destination.api, names, client::Pager::Revisions::Latest);
-  mirror::Cautions cautions;
-  Result<std::vector<std::string>> result = fail(Code::Unknown, "it was stopped");
-  pager.read_rest([&](const Result<client::RangeResponse>& page) {
-    if (!page) {
-      result = page.error();
-      return process.loop.stop();
-    }
-    for (const client::KeyValue& entry : page->kvs) {
-      if (!entry.key.starts_with(mirror::kOwnKeys)) cautions.add_key(entry.key);
-    }
-    if (page->more) return;
-    result = cautions.sentences();
-    process.loop.stop();
-  });
-  const os::Signals signals(process.loop, [&](int /*number*/) { process.loop.stop(); });
-  process.loop.run();
-  return result;
-}
-
 int run_promotion(const ClientCommand& command, const Arguments& arguments) {
-  if (arguments.has("--verify") || arguments.has("--overwrite") || arguments.has("--demote")) {
-    return fail_usage("--promote does not go with --verify, --overwrite or --demote");
-  }
-  const Result<mirror::Checkpoint> last = promote_copy(command, arguments);
-  if (!last) return fail_mirror(command, arguments, "promote the copy", last.error());
+  MirrorProcess process(command, arguments);
+  const Result<mirror::Checkpoint> last = process.promote();
+  if (!last) return process.print_failure("promote the copy", last.error());
   if (last->lease != 0) print_error("witan: deleted the keys that had a lease in the source, such as locks");
   print_error(
       "witan: warning: fencing tokens and the numbers of sequential znodes do not continue from the source, and may be "
       "lower here; see docs/operate/mirror.md#fail-over");
-  Result<std::vector<std::string>> cautions = find_cautions(command, arguments);
-  if (!cautions) return fail_mirror(command, arguments, "check the copy, which is promoted", cautions.error());
+  Result<std::vector<std::string>> cautions = process.find_cautions();
+  if (!cautions) return process.print_failure("check the copy, which is promoted", cautions.error());
   if (!last->knows_leases)
     cautions->emplace_back(
         "an earlier release or a limit has left copies of leased keys unmarked: delete the remaining locks, workers "
@@ -293,19 +300,11 @@ int run_promotion(const ClientCommand& command, const Arguments& arguments) {
 }
 
 int run_mirror(const Client& /*client*/, const ClientCommand& command, const Arguments& arguments) {
-  if (arguments.has("--to") == arguments.has("--to-context"))
-    return fail_usage("--to is required, or --to-context in its place");
-  if (arguments.has("--repair") && !arguments.has("--verify")) return fail_usage("--repair needs --verify");
-  for (const std::string_view flag : {"--once", "--verify", "--promote", "--demote"}) {
-    if (command.keep_trying && arguments.has(flag))
-      return fail_usage(fmt::format("--keep-trying does not go with {}", flag));
-  }
   if (arguments.has("--promote")) return run_promotion(command, arguments);
   if (arguments.has("--verify")) return run_verification(command, arguments);
-  const bool overwrites = arguments.has("--overwrite") || arguments.has("--demote");
-  const mirror::Intent intent = overwrites ? mirror::Intent::Overwrite : mirror::Intent::Continue;
-  const Result<mirror::Progress> progress = mirror_until_end(command, arguments, intent);
-  if (!progress) return fail_mirror(command, arguments, "mirror", progress.error());
+  MirrorProcess process(command, arguments);
+  const Result<mirror::Progress> progress = process.run_mirror(mode_of(arguments));
+  if (!progress) return process.print_failure("mirror", progress.error());
   if (!command.json) {
     return print_now(fmt::format("wrote {} changes; the copy has revision {} of the source\n", progress->changes,
                                  progress->revision));
@@ -338,8 +337,29 @@ CommandFamily mirror_command() {
        false, 1000},
       {"--metrics-listen", Kind::Name, "serve the lag and other metrics at /metrics", "ADDRESS"},
       kKeepTrying};
-  return {
-      "mirror", kSummary, {{"", kSummary, kMirrorHelp, std::move(parameters), Subcommand::Program::None, run_mirror}}};
+  using enum FlagRule::Kind;
+  std::vector<FlagRule> rules = {
+      {"--to --to-context", ExactlyOne, "", "--to is required, or --to-context in its place"},
+      {"--repair", Needs, "--verify"},
+      {"--keep-trying", Excludes, "--once --verify --promote --demote"},
+      {"--promote", Excludes, "--verify --overwrite --demote",
+       "--promote does not go with --verify, --overwrite or --demote"},
+      {"--verify", Excludes, "--demote"},
+      {"--verify", Excludes, "--overwrite",
+       "--verify does not go with --overwrite; use --verify --repair, or --overwrite --once"},
+      {"--to-cacert --to-cert --to-key --to-user", IdleWith, "--to-context"},
+      {"--once", IdleWith, "--verify --promote --demote"},
+      {"--ttl --metrics-listen", IdleWith, "--promote"}};
+  return {"mirror",
+          kSummary,
+          {{"",
+            kSummary,
+            kMirrorHelp,
+            std::move(parameters),
+            Subcommand::Program::None,
+            run_mirror,
+            {{"3", "with --verify: the copy differs from its source; with --promote: the copy needs a check"}},
+            std::move(rules)}}};
 }
 
 }  // namespace witan::cli

@@ -13,6 +13,7 @@
 #include <fmt/format.h>
 
 #include "recipes/mirror/mirror.h"
+#include "recipes/mirror/sim/failovers.h"
 #include "recipes/mirror/sim/record.h"
 #include "recipes/mirror/verification.h"
 #include "simulation/sim/workload.h"
@@ -46,6 +47,9 @@ class MirrorClient final : public Workload {
     replace_mirror();
     write_later();
     verify_later();
+    if (context_.plan.seed % 2 != 0) return;
+    failovers_.emplace(*source_, *destination_, record_, [this] { return now(); }, rng_.fork("failovers"));
+    fail_over_later();
   }
   void reconnect() override { rng_.chance(1, 2) ? channel_.reconnect() : source_channel_.reconnect(); }
   std::string unfinished(const verify::Truth& truth) const override {
@@ -71,23 +75,26 @@ class MirrorClient final : public Workload {
   void replace_mirror() {
     count_progress();
     const mirror::Options options = draw_options();
-    const auto on_end = [this, once = options.once, acknowledged = record_.acknowledged](const Result<>& result) {
+    const bool once = !lasts(options.mode);
+    const auto on_end = [this, once, acknowledged = record_.acknowledged](const Result<>& result) {
       destination_->close_sessions();
       if (!once) return record_.history.ends.push_back(result.error().message);
       count(result ? "mirrors with --once: complete" : "mirrors with --once: failed");
       if (result) record_.history.successes.push_back({.acknowledged = acknowledged, .ended = now()});
     };
     mirror_.emplace(*source_, *destination_, options, on_end, Logger());
-    later(milliseconds(10), rng_.chance(1, 2) && !options.once ? seconds(30) : seconds(3), [this, once = options.once] {
+    later(milliseconds(10), rng_.chance(1, 2) && !once ? seconds(30) : seconds(3), [this, once] {
       if (!stopping_ || once) replace_mirror();
     });
   }
   mirror::Options draw_options() {
     mirror::Options options{.prefixes = prefixes_, .name = name_, .ttl = seconds(rng_.between(2, 5))};
     if (stopping_) return options;
-    options.once = rng_.chance(1, 3);
-    if (rng_.chance(1, 6)) options.intent = mirror::Intent::Overwrite;
-    if (options.once && rng_.chance(1, 3)) options.intent = mirror::Intent::Repair;
+    using enum mirror::Mode;
+    const bool once = rng_.chance(1, 3);
+    options.mode = once ? Once : Follow;
+    if (rng_.chance(1, 6)) options.mode = once ? OverwriteOnce : Overwrite;
+    if (once && rng_.chance(1, 3)) options.mode = Repair;
     return options;
   }
   // Adds the work of the present mirror to the summary.
@@ -95,6 +102,14 @@ class MirrorClient final : public Workload {
     if (!mirror_) return;
     record_.counts["changes mirrored"] += mirror_->progress().changes;
     record_.counts["comparisons of mirrors"] += mirror_->progress().comparisons;
+  }
+
+  void fail_over_later() {
+    later(milliseconds(10), milliseconds(400), [this] {
+      if (stopping_) return failovers_->stop();
+      failovers_->act();
+      fail_over_later();
+    });
   }
 
   // ---- The source
@@ -157,6 +172,7 @@ class MirrorClient final : public Workload {
   std::optional<client::Api> destination_;  // uses channel_
   std::optional<mirror::Mirror> mirror_;
   std::optional<mirror::Verification> verification_;
+  std::optional<Failovers> failovers_;  // in every second world
   bool writing_ = false;
   int writes_ = 0;
 };

@@ -30,7 +30,9 @@ std::vector<verify::Violation> MirrorRecord::check(const verify::Truth& truth) c
       whole.checkpoints[revision] = {.revision = checkpoint.revision, .partial = checkpoint.partial};
     }
   }
-  return verify::check_mirror(truth, whole);
+  std::vector<verify::Violation> violations = verify::check_mirror(truth, whole);
+  for (verify::Violation& each : verify::check_promotions(truth, failovers)) violations.push_back(std::move(each));
+  return violations;
 }
 
 }  // namespace witan::sim

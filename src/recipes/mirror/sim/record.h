@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "recipes/mirror/verify/copies.h"
+#include "recipes/mirror/verify/promotions.h"
 #include "simulation/sim/recipe_history.h"
 
 namespace witan::sim {
@@ -16,6 +17,7 @@ struct MirrorRecord final : RecipeHistory {
   bool is_complete(const verify::Truth& truth) const;
 
   verify::MirrorHistory history;
+  verify::FailoverHistory failovers;
   int64_t acknowledged = 0;  // the revision of the last change of the source that a writer knows
 };
 

@@ -19,4 +19,14 @@ TEST(Mirror, ACheckpointNamesOnlyARevisionThatTheCopyHas) {
   EXPECT_GT(changes, 0u);
 }
 
+TEST(Mirror, APromotionProtectsItsKeysFromMirrorsOfAnyPrefix) {
+  uint64_t promotions = 0;
+  for (const uint64_t seed : {4, 6}) {
+    Verdict verdict = World(draw_recipe_plan(seed, Recipe::Mirror)).run();
+    for (const verify::Violation& violation : verdict.violations) ADD_FAILURE() << verify::describe(violation);
+    promotions += verdict.counts["promotions"];
+  }
+  EXPECT_GT(promotions, 0u);
+}
+
 }  // namespace witan::sim::mirror_test

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "recipes/mirror/verify/promotions.h"
 #include "simulation/verify/testing/helpers.h"
 
 namespace witan::verify::copies_test {
@@ -90,6 +91,17 @@ TEST_F(MirrorChecker, RejectsAWrongOrStaleVerdict) {
 TEST_F(MirrorChecker, RejectsTheEndOfALastingMirror) {
   history_.ends = {"the source was lost"};
   EXPECT_BROKEN(check(), "ended");
+}
+
+TEST_F(MirrorChecker, RejectsAWriteToAPromotedCopyUnlessADemotionRuns) {
+  FailoverHistory failovers{.promotions = {{.copy = "c/", .begun = at_ms(2), .ended = at_ms(3)}}};
+  write({{"c", "outside"}});
+  EXPECT_ACCEPTED(check_promotions(truth_, failovers));
+  write({{"c/a", "1"}});
+  failovers.demotions = {{.begun = at_ms(0), .ended = at_ms(1)}};
+  EXPECT_EQ(check_promotions(truth_, failovers).size(), 1u);
+  failovers.demotions.push_back({.begun = at_ms(4)});
+  EXPECT_ACCEPTED(check_promotions(truth_, failovers));
 }
 
 }  // namespace witan::verify::copies_test

@@ -6,6 +6,8 @@
 
 namespace witan::cli {
 
+inline constexpr ExitMeaning kNoSuchPlacement{"4", "the placement or the participant does not exist"};
+
 int create_placement(const Client& client, const ClientCommand& command, const Arguments& arguments);
 int ensure_placement(const Client& client, const ClientCommand& command, const Arguments& arguments);
 int set_placement(const Client& client, const ClientCommand& command, const Arguments& arguments);

@@ -209,9 +209,6 @@ int define_placement(const Client& client, const ClientCommand& command, const A
                      OtherSettings other_settings) {
   const Result<SpecFlags> flags = SpecFlags::read(arguments);
   if (!flags) return fail_usage(flags.error().message);
-  if (arguments.has("--min-holders") && !arguments.has("--strict")) {
-    return fail_usage("--min-holders needs --strict");
-  }
   const std::string name = arguments.text("NAME");
   const PlacementSettings wanted = flags->applied_to({});
   Result<PlacementSettings> stored = Placement(client, name).ensure(wanted.spec, wanted.durability);

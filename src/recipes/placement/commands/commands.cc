@@ -11,6 +11,9 @@
 namespace witan::cli {
 namespace {
 
+constexpr ExitMeaning kNotThePrimary{"125", "the token is not the primary's"};
+constexpr ExitMeaning kSecondSignal{"128+N", "a second signal N has ended the command"};
+
 constexpr std::string_view kPlacementCreateHelp = R"(Examples:
   witan placement create /placement/db --partitions 64 --replicas 3
       each partition gets a primary and two other replicas; a second command with equal flags changes nothing
@@ -173,7 +176,8 @@ Subcommand placement_join_command() {
                      {"--no-controller", PlacementKind::Switch, "do not take part in the election of the controller"},
                      kKeepTrying},
       .program = Subcommand::Program::Required,
-      .run = join_placement};
+      .run = join_placement,
+      .exit_codes = {kNoSuchPlacement, kProgramNotExecutable, kProgramNotFound, kSecondSignal}};
 }
 
 Subcommand placement_show_command() {
@@ -187,7 +191,12 @@ Subcommand placement_show_command() {
                          {"--ready", PlacementKind::Switch, "with --wait: also until each partition can take writes"},
                          {"--for-key", PlacementKind::Text, "only the partition of this key", "KEY"},
                          kOnlyPartition},
-          .run = show_placement};
+          .run = show_placement,
+          .exit_codes = {kNoSuchPlacement, kWaitHasPassed},
+          .rules = {{"--for-key", Subcommand::Rule::Excludes, "--partition",
+                     "--for-key and --partition exclude each other: remove one of them"},
+                    {"--ready", Subcommand::Rule::Needs, "--wait"},
+                    {"--all", Subcommand::Rule::IdleWith, "--json"}}};
 }
 
 Subcommand placement_set_command() {
@@ -203,7 +212,8 @@ Subcommand placement_set_command() {
                 "start partitions of a strict placement without the holders that they wait for", "PARTITION|all"},
                {"--force", PlacementKind::Switch, "accept settings that leave replicas without room, and unknown ids"}},
               false),
-          .run = set_placement};
+          .run = set_placement,
+          .exit_codes = {kNoSuchPlacement}};
 }
 
 Subcommand placement_drain_command() {
@@ -215,7 +225,8 @@ Subcommand placement_drain_command() {
                      kParticipantId,
                      {"--restart", PlacementKind::Switch, "the participant returns within the delay, so move no data"},
                      {"--wait", PlacementKind::Duration, "longest time to wait (default: no limit)", "DURATION"}},
-      .run = drain_participant};
+      .run = drain_participant,
+      .exit_codes = {kNoSuchPlacement, kWaitHasPassed}};
 }
 
 // The commands of the primary of a strict placement.
@@ -233,17 +244,20 @@ std::vector<Subcommand> placement_holder_commands() {
            .summary = "As a primary, print the replicas that must get each write.",
            .help = kPlacementHoldersHelp,
            .parameters = {kPlacementName, kPartition, kToken},
-           .run = list_holders},
+           .run = list_holders,
+           .exit_codes = {{"3", "there are fewer holders than --min-holders"}, kNoSuchPlacement, kNotThePrimary}},
           {.name = "admit",
            .summary = "As a primary, record that a replica has all writes.",
            .help = kPlacementAdmitHelp,
            .parameters = {kPlacementName, kTicket, kPartition, kToken},
-           .run = admit_holder},
+           .run = admit_holder,
+           .exit_codes = {kNoSuchPlacement, kNotThePrimary}},
           {.name = "remove-holder",
            .summary = "As a primary, record that a replica misses a write.",
            .help = kPlacementRemoveHolderHelp,
            .parameters = {kPlacementName, kParticipantId, kPartition, kToken},
-           .run = remove_holder}};
+           .run = remove_holder,
+           .exit_codes = {kNoSuchPlacement, kNotThePrimary}}};
 }
 
 }  // namespace
@@ -253,12 +267,14 @@ CommandFamily placement_commands() {
                     .summary = "Define a placement: partitions, replicas and states.",
                     .help = kPlacementCreateHelp,
                     .parameters = with_spec_flags({kPlacementName}, true),
-                    .run = create_placement};
+                    .run = create_placement,
+                    .rules = {{"--min-holders", Subcommand::Rule::Needs, "--strict"}}};
   Subcommand ensure{.name = "ensure",
                     .summary = "Create a placement unless it exists, whatever its settings are by now.",
                     .help = kPlacementEnsureHelp,
                     .parameters = with_spec_flags({kPlacementName}, true),
-                    .run = ensure_placement};
+                    .run = ensure_placement,
+                    .rules = {{"--min-holders", Subcommand::Rule::Needs, "--strict"}}};
   Subcommand plan{.name = "plan",
                   .summary = "Print what would move, and why.",
                   .help = kPlacementPlanHelp,
@@ -267,23 +283,28 @@ CommandFamily placement_commands() {
                        kPlacementAll,
                        {"--without", PlacementKind::Texts, "a participant that counts as gone; may be repeated", "ID"}},
                       false),
-                  .run = show_placement_plan};
+                  .run = show_placement_plan,
+                  .exit_codes = {kNoSuchPlacement},
+                  .rules = {{"--all", Subcommand::Rule::IdleWith, "--json"}}};
   Subcommand enable{.name = "enable",
                     .summary = "End the drain of a participant.",
                     .help = kPlacementEnableHelp,
                     .parameters = {kPlacementName, kParticipantId},
-                    .run = enable_participant};
+                    .run = enable_participant,
+                    .exit_codes = {kNoSuchPlacement}};
   Subcommand reset{
       .name = "reset",
       .summary = "Start replicas again that are in the error state.",
       .help = kPlacementResetHelp,
       .parameters = {kPlacementName, {"ID", PlacementKind::Name, "the participant (default: all)"}, kOnlyPartition},
-      .run = reset_replicas};
+      .run = reset_replicas,
+      .exit_codes = {kNoSuchPlacement}};
   Subcommand remove{.name = "delete",
                     .summary = "Delete a placement.",
                     .help = kPlacementDeleteHelp,
                     .parameters = {kPlacementName, {"--force", PlacementKind::Switch, "also while participants run"}},
-                    .run = delete_placement};
+                    .run = delete_placement,
+                    .exit_codes = {kNoSuchPlacement}};
   Subcommand controller{
       .name = "controller",
       .summary = "Run a controller that serves no partitions.",
@@ -292,7 +313,8 @@ CommandFamily placement_commands() {
                      kPlacementTtl,
                      {"--name", PlacementKind::Name, "the name that `show` prints (default HOST:PID)", "TEXT"},
                      kKeepTrying},
-      .run = control_placement};
+      .run = control_placement,
+      .exit_codes = {kNoSuchPlacement, kSecondSignal}};
   CommandFamily family{
       .name = "placement",
       .summary = "Place partitions and their replicas on a group of programs.",

@@ -76,10 +76,6 @@ Result<DataStatus> wait_until_settled(const Placement& placement, std::string_vi
 }  // namespace
 
 int show_placement(const Client& client, const ClientCommand& command, const Arguments& arguments) {
-  if (arguments.has("--for-key") && arguments.has("--partition")) {
-    return fail_usage("--for-key and --partition exclude each other: remove one of them");
-  }
-  if (arguments.has("--ready") && !arguments.has("--wait")) return fail_usage("--ready needs --wait");
   if (const ClientOptions& tls = command.connection.options; !tls.key.empty() && tls.cert.empty()) {
     return fail_usage("--key is the private key of --cert; --for-key KEY shows the partition of a key");
   }

@@ -69,10 +69,6 @@ int run_placement_versions(const Client& client, const ClientCommand& command, c
   std::optional<Duration> timeout;
   if (arguments.has("--holder-timeout")) timeout = arguments.duration("--holder-timeout", {});
   if (timeout && compare != "on") return fail_usage("--holder-timeout needs --compare on");
-  const auto& given = arguments.texts;
-  if (given.count("--compare") + given.count("--keep") + given.count("--give-up") > 1) {
-    return fail_usage("--compare, --keep and --give-up exclude each other: use a command for each");
-  }
   const std::string name = arguments.text("NAME");
   const DataVersions versions(Placement(client, name));
   Result<> changed;
@@ -110,7 +106,10 @@ Subcommand placement_versions_command() {
                          {"--holder-timeout", Duration, "longest wait for all holders; 0s: no limit", "DURATION"},
                          {"--give-up", Name, "forget this skipped holder; writes that only it has are lost", "ID"},
                          {"--keep", Name, "continue a stopped partition from the data of this holder", "PARTITION=ID"}},
-          .run = run_placement_versions};
+          .run = run_placement_versions,
+          .exit_codes = {kNoSuchPlacement},
+          .rules = {{"--compare --keep --give-up", Subcommand::Rule::AtMostOne, "",
+                     "--compare, --keep and --give-up exclude each other: use a command for each"}}};
 }
 
 }  // namespace witan::cli

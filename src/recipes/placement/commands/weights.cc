@@ -172,7 +172,9 @@ Subcommand placement_weights_command() {
                           false, 1, 100},
                          {"--dry-run", Switch, "print the moves, and change nothing"},
                          {"--all", Switch, "do not cut the list of moves"}},
-          .run = run_placement_weights};
+          .run = run_placement_weights,
+          .exit_codes = {kNoSuchPlacement},
+          .rules = {{"--all", Subcommand::Rule::IdleWithout, "--dry-run"}}};
 }
 
 }  // namespace witan::cli

@@ -65,7 +65,6 @@ int cancel_all_tasks(const TaskQueue& queue, const ClientCommand& command) {
 }
 
 int limit_tasks(const Client& client, const ClientCommand& command, const Arguments& arguments) {
-  if (arguments.has("N") && arguments.has("--remove")) return fail_usage("limit takes either N or --remove");
   const TaskQueue queue(client, arguments.text("QUEUE"));
   std::optional<uint64_t> limit;
   if (arguments.has("N")) limit = arguments.number("N", 0);

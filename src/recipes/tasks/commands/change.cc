@@ -78,9 +78,6 @@ int fail_with_task(const ClientCommand& command, std::string_view task, const Er
 }
 
 int submit_task(const Client& client, const ClientCommand& command, const Arguments& arguments) {
-  if (arguments.has("DATA") + arguments.has("--lines") + arguments.has("--from") != 1) {
-    return fail_usage("submit needs one of DATA, --lines and --from");
-  }
   Result<TaskSpec> task = task_of(arguments);
   if (!task) return fail_with(command, "read the data", task.error());
   const TaskQueue queue(client, arguments.text("QUEUE"));
@@ -94,7 +91,6 @@ int submit_task(const Client& client, const ClientCommand& command, const Argume
 }
 
 int cancel_task(const Client& client, const ClientCommand& command, const Arguments& arguments) {
-  if (arguments.has("ID") == arguments.has("--all")) return fail_usage("cancel needs either an ID or --all");
   const TaskQueue queue(client, arguments.text("QUEUE"));
   if (arguments.has("--all")) return cancel_all_tasks(queue, command);
   const std::string id = arguments.text("ID");
@@ -104,7 +100,6 @@ int cancel_task(const Client& client, const ClientCommand& command, const Argume
 }
 
 int retry_tasks(const Client& client, const ClientCommand& command, const Arguments& arguments) {
-  if (arguments.has("ID") == arguments.has("--failed")) return fail_usage("retry needs either an ID or --failed");
   const TaskQueue queue(client, arguments.text("QUEUE"));
   if (arguments.has("--failed")) return retry_failed_tasks(queue, command);
   const std::string id = arguments.text("ID");

@@ -11,6 +11,8 @@
 namespace witan::cli {
 namespace {
 
+constexpr ExitMeaning kNoSuchTask{"4", "the task or the queue does not exist"};
+
 constexpr std::string_view kTaskSubmitHelp = R"(Examples:
   witan task submit /tasks/mail '{"to":"ann"}' --id order-17
       prints the id; a second command with this id changes nothing
@@ -133,7 +135,10 @@ Subcommand task_submit_command() {
            {"--id", TaskKind::Name, "the id of the task, or the prefix of line numbers (default: a random id)", "ID"},
            {"--after", TaskKind::Texts, "an earlier task that must be done first; may be repeated", "ID"},
            {"--delay", TaskKind::Duration, "time before the first attempt", "DURATION"}}),
-      .run = submit_task};
+      .run = submit_task,
+      .exit_codes = {{"4", "a dependency does not exist"}},
+      .rules = {
+          {"DATA --lines --from", Subcommand::Rule::ExactlyOne, "", "submit needs one of DATA, --lines and --from"}}};
 }
 
 Subcommand task_work_command() {
@@ -154,7 +159,8 @@ Subcommand task_work_command() {
                           "time for which running tasks may continue after a signal (default 0s)", "DURATION"},
                          kKeepTrying},
           .program = Subcommand::Program::Required,
-          .run = work_on_tasks};
+          .run = work_on_tasks,
+          .exit_codes = {kProgramNotExecutable, kProgramNotFound}};
 }
 
 Subcommand task_schedule_command() {
@@ -172,7 +178,10 @@ Subcommand task_schedule_command() {
                {"--overlap", TaskKind::Choice, "for a tick while the last task is unfinished (default allow)",
                 "allow|skip"},
                {"--remove", TaskKind::Switch, "delete the schedule"}}),
-          .run = schedule_tasks};
+          .run = schedule_tasks,
+          .exit_codes = {{"4", "the schedule does not exist"}},
+          .rules = {{"DATA --time-zone --overlap --priority --tag --attempts --attempt-timeout --backoff --retention",
+                     Subcommand::Rule::IdleWithout, "--every --cron"}}};
 }
 
 Subcommand task_show_command() {
@@ -180,7 +189,8 @@ Subcommand task_show_command() {
           .summary = "Print one task with its data and its result.",
           .help = kTaskShowHelp,
           .parameters = {kTaskQueue, {"ID", TaskKind::Name, "the task", {}, true}},
-          .run = show_task};
+          .run = show_task,
+          .exit_codes = {kNoSuchTask}};
 }
 
 Subcommand task_limit_command() {
@@ -190,7 +200,8 @@ Subcommand task_limit_command() {
           .parameters = {kTaskQueue,
                          {"N", TaskKind::Number, "the most tasks that are waiting or running"},
                          {"--remove", TaskKind::Switch, "delete the limit"}},
-          .run = limit_tasks};
+          .run = limit_tasks,
+          .rules = {{"N", Subcommand::Rule::Excludes, "--remove", "limit takes either N or --remove"}}};
 }
 
 Subcommand task_purge_command() {
@@ -199,41 +210,50 @@ Subcommand task_purge_command() {
           .help = kTaskPurgeHelp,
           .parameters = {kTaskQueue,
                          {"--state", TaskKind::Choice, "the tasks to delete", "done|failed|cancelled|waiting", true}},
-          .run = purge_tasks};
+          .run = purge_tasks,
+          .exit_codes = {kNoSuchTask}};
 }
 
 }  // namespace
 
 CommandFamily task_commands() {
-  Subcommand wait{.name = "wait",
-                  .summary = "Wait until all tasks of a queue have ended, or print the result of one.",
-                  .help = kTaskWaitHelp,
-                  .parameters = {kTaskQueue,
-                                 {"ID", TaskKind::Name, "the task (default: all)"},
-                                 {"--wait", TaskKind::Duration, "longest time to wait (default: no limit)", "DURATION"},
-                                 kKeepTrying},
-                  .run = wait_for_tasks};
+  Subcommand wait{
+      .name = "wait",
+      .summary = "Wait until all tasks of a queue have ended, or print the result of one.",
+      .help = kTaskWaitHelp,
+      .parameters = {kTaskQueue,
+                     {"ID", TaskKind::Name, "the task (default: all)"},
+                     {"--wait", TaskKind::Duration, "longest time to wait (default: no limit)", "DURATION"},
+                     kKeepTrying},
+      .run = wait_for_tasks,
+      .exit_codes = {{"1", "a task has failed or was cancelled, or an error"}, kNoSuchTask, kWaitHasPassed}};
   Subcommand list{.name = "list",
                   .summary = "Print the tasks or the workers of a queue.",
                   .help = kTaskListHelp,
                   .parameters = {kTaskQueue,
                                  {"--state", TaskKind::Name, "waiting, running, done, failed or cancelled", "STATE"},
                                  {"--workers", TaskKind::Switch, "print the workers instead"}},
-                  .run = list_tasks};
+                  .run = list_tasks,
+                  .rules = {{"--state", Subcommand::Rule::IdleWith, "--workers"}}};
   Subcommand cancel{.name = "cancel",
                     .summary = "End a task that is waiting or running.",
                     .help = kTaskCancelHelp,
                     .parameters = {kTaskQueue,
                                    {"ID", TaskKind::Name, "the task"},
                                    {"--all", TaskKind::Switch, "all tasks that are waiting or running"}},
-                    .run = cancel_task};
-  Subcommand retry{.name = "retry",
-                   .summary = "Run failed or cancelled tasks again.",
-                   .help = kTaskRetryHelp,
-                   .parameters = {kTaskQueue,
-                                  {"ID", TaskKind::Name, "the task"},
-                                  {"--failed", TaskKind::Switch, "all tasks that have failed"}},
-                   .run = retry_tasks};
+                    .run = cancel_task,
+                    .exit_codes = {kNoSuchTask},
+                    .rules = {{"ID --all", Subcommand::Rule::ExactlyOne, "", "cancel needs either an ID or --all"}}};
+  Subcommand retry{
+      .name = "retry",
+      .summary = "Run failed or cancelled tasks again.",
+      .help = kTaskRetryHelp,
+      .parameters = {kTaskQueue,
+                     {"ID", TaskKind::Name, "the task"},
+                     {"--failed", TaskKind::Switch, "all tasks that have failed"}},
+      .run = retry_tasks,
+      .exit_codes = {{"4", "the task does not exist"}},
+      .rules = {{"ID --failed", Subcommand::Rule::ExactlyOne, "", "retry needs either an ID or --failed"}}};
   return {.name = "task",
           .summary = "Submit tasks, and run them on a group of workers.",
           .subcommands = {task_submit_command(), task_work_command(), std::move(wait), std::move(list),

@@ -1,0 +1,321 @@
+#include "program/cli/setup/grant_plan.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include <absl/strings/str_split.h>
+#include <fmt/format.h>
+
+#include "core/auth/tables.h"
+#include "core/store/feature_level.h"
+#include "foundation/base/check.h"
+
+namespace witan::cli {
+namespace {
+
+bool lists(const std::vector<std::string>& names, std::string_view name) { return std::ranges::count(names, name) > 0; }
+
+// Each rule ends with a newline. It must be a whole line of `text`, because an operator may have made it a comment.
+bool has_rule(const std::string& text, std::string_view rule) {
+  return ('\n' + text).contains('\n' + std::string(rule));
+}
+
+std::string with_missing_rules(std::string text, const std::set<std::string>& rules) {
+  if (!text.empty() && !text.ends_with('\n')) text += '\n';
+  for (const std::string& rule : rules) text += has_rule(text, rule) ? "" : rule;
+  return text;
+}
+
+std::string name_of_token(const StoredToken& token) {
+  return token.accessor == auth::kAnonymousToken ? "every caller without credentials" : "the token " + token.accessor;
+}
+
+class GrantPlanner {
+ public:
+  GrantPlanner(const GrantState& state, const GrantRequest& request) : state_(state), request_(request) {}
+
+  Result<GrantPlan> run() && {
+    CHECK(state_.consul || request_.action == Action::Add);
+    plan_.role = name_;
+    if (state_.consul) choose_scope(*state_.consul);
+    find_other_holders();
+    if (request_.action != Action::Add) warn_of_remaining_tokens();
+    TRY(request_.action == Action::Revoke ? plan_revocation() : plan_addition());
+    return std::move(plan_);
+  }
+
+ private:
+  using Action = GrantRequest::Action;
+
+  template <class... Values>
+  void warn(fmt::format_string<Values...> text, Values&&... values) {
+    plan_.warnings.push_back(fmt::format(text, std::forward<Values>(values)...));
+  }
+  bool user_has(const std::string& role) const { return user_exists_ && lists(state_.users.at(name_), role); }
+  // A local grant has no policy, although it sees that of a namesake.
+  const StoredPolicy* policy() const {
+    return state_.consul && !is_local_ && !state_.consul->policy.id.empty() ? &state_.consul->policy : nullptr;
+  }
+
+  // ---- The parts of the grant
+
+  // Sets is_local_, heir_, own_tokens_ and the role.
+  void choose_scope(const ConsulState& consul) {
+    std::vector<StoredToken> named = consul.tokens;
+    std::erase_if(named, [this](const StoredToken& token) { return token.grant != name_; });
+    const bool has_local_token = std::ranges::any_of(named, &StoredToken::is_local);
+    const bool has_global_token = !std::ranges::all_of(named, &StoredToken::is_local);
+    const bool has_local_role = user_has(local_role_of(name_, consul));
+    const bool was_global = user_has(name_) && !has_local_role;
+    const bool is_primary = consul.primary == consul.datacenter;
+    // A local grant stays local after its datacenter has become the primary one. A global grant is global again after
+    // a failback, and then also owns a local token from the time between.
+    is_local_ = !is_primary || has_local_role || (has_local_token && !(was_global && has_global_token));
+    own_tokens_ = std::move(named);
+    if (!is_local_) return;
+    std::erase_if(own_tokens_, [](const StoredToken& token) { return !token.is_local; });
+    if (was_global && has_global_token) {
+      heir_ = consul.primary;
+      return warn(
+          "{} was granted before {} became a secondary datacenter, and its global token stays valid and unchanged, "
+          "because {} manages that token; a new token from here lacks the rights on services",
+          name_, consul.datacenter, consul.primary);
+    }
+    if (was_global) {
+      warn(
+          "{} was granted before {} became a secondary datacenter, and replication has deleted its first token and its "
+          "policy: use --revoke, and then grant all rights again",
+          name_, consul.datacenter);
+    } else {
+      plan_.role = local_role_of(name_, consul);
+    }
+    if (has_global_token) {
+      warn(
+          "a global token of another grant {} is also valid here, and stays unchanged; the primary datacenter {} "
+          "manages that token",
+          name_, consul.primary);
+    }
+  }
+
+  // Others may hold the role or the policy of the grant's name, as after an import.
+  void find_other_holders() {
+    for (const auto& [user, roles] : state_.users) {
+      if (user != name_ && lists(roles, plan_.role)) users_with_role_.push_back("the user " + user);
+    }
+    if (!state_.consul) return;
+    for (const StoredToken& token : state_.consul->tokens) {
+      if (token.grant == name_) continue;
+      const bool has_role = lists(token.roles, plan_.role);
+      if (has_role) tokens_with_role_.push_back(token);
+      if (policy() == nullptr || !token.has_policy) continue;
+      policy_holders_.push_back(name_of_token(token));
+      policy_serves_others_ = policy_serves_others_ || !has_role;
+    }
+    if (policy() == nullptr) return;
+    for (const std::string& role : state_.consul->roles_with_policy) policy_holders_.push_back("the role " + role);
+    policy_serves_others_ = policy_serves_others_ || !state_.consul->roles_with_policy.empty();
+  }
+
+  // Such a token may be a clone of the grant's token, but it may also belong to another application.
+  void warn_of_remaining_tokens() {
+    for (const StoredToken& token : tokens_with_role_) {
+      warn("another token has the role {}, and stays valid: to end it, run `witan consul acl token delete -id {}`",
+           plan_.role, token.accessor);
+    }
+  }
+
+  // ---- New rights and credentials
+
+  Result<> plan_addition() {
+    plan_.makes_context = !user_exists_ || request_.action == Action::Renew;
+    TRY(check_addition());
+    warn_of_shared_rights();
+    warn_of_credentials();
+    plan_role();
+    if (state_.consul) is_local_ ? plan_local_token() : plan_policy();
+    if (plan_.makes_context) end_own_tokens();
+    plan_.roles_of_user = request_.rights.roles;
+    plan_.roles_of_user.push_back(plan_.role);
+    return {};
+  }
+
+  bool makes_admin() const { return lists(request_.rights.roles, auth::kRoot); }
+
+  Result<> check_addition() const {
+    if (!user_exists_ && request_.action == Action::Renew) return fail(Code::NotFound, "there is no user " + name_);
+    // The caller would take the report for a context.
+    if (!plan_.makes_context && request_.file == "-") {
+      return fail(Code::Exists, name_ + " exists: add --renew for a new context, or leave out --file to add rights");
+    }
+    for (const auto& [is_given, flag] : {std::pair(request_.wants_certificate, "--certificate"),
+                                         {lists(request_.rights.roles, auth::kBackupRole), "--backup"},
+                                         {lists(request_.rights.roles, auth::kCompactRole), "--compact"}}) {
+      if (!is_given || state_.can_issue) continue;
+      return fail(Code::Refused,
+                  fmt::format("{} needs feature level {}: upgrade all members", flag, store::kFeatureOfGrants));
+    }
+    if (policy() != nullptr && policy()->id == auth::kManagementPolicy) {
+      return fail(Code::Invalid, name_ + " is a built-in policy: choose another name");
+    }
+    // Operators also share a role on purpose, so only the rights of root are refused.
+    if (makes_admin() && !policy_holders_.empty()) {
+      return fail(Code::Invalid, fmt::format("the policy {} would give root's rights to {} too: choose another name",
+                                             name_, policy_holders_.front()));
+    }
+    return {};
+  }
+
+  void warn_of_shared_rights() {
+    // The deletion of a user leaves its role and its policy behind.
+    if (!user_exists_ && !makes_admin() && policy() != nullptr && has_rule(policy()->rules, kRuleOfAdmin)) {
+      warn(
+          "the existing policy {} gives the new user all rights of root: unless you want that, use --revoke, and grant "
+          "again",
+          name_);
+    }
+    std::vector<std::string> holders;
+    if (!request_.rights.rules.empty()) holders = policy_holders_;
+    if (!request_.rights.keys.empty()) {
+      holders.insert(holders.end(), users_with_role_.begin(), users_with_role_.end());
+      for (const StoredToken& token : tokens_with_role_) holders.push_back(name_of_token(token));
+    }
+    for (const std::string& holder : holders) {
+      warn("{} has the role or the policy {}, and so gets these rights too", holder, name_);
+    }
+    if (!user_exists_ && state_.roles.contains(plan_.role)) {
+      warn("the role {} exists already, so the new user gets its rights", plan_.role);
+    }
+  }
+
+  // The rules reach a user only through its token, which an imported user lacks. Below feature level 12, a user does
+  // not name its token, so that its certificate and its password lack the rules.
+  void warn_of_credentials() {
+    if (plan_.makes_context) {
+      if (!user_exists_ && !own_tokens_.empty())
+        warn("the earlier token of {} has ended: hand out the new context", name_);
+      if (!state_.can_issue) {
+        warn("a login by SASL needs feature level {}: upgrade all members, and then use --renew",
+             store::kFeatureOfGrants);
+      }
+      return;
+    }
+    if (!request_.file.empty() && !request_.wants_certificate) {
+      warn("--file has no effect for an existing user without --renew");
+    }
+    if (state_.consul && own_tokens_.empty() && !request_.rights.rules.empty()) {
+      warn("{} has no token, so its rights in Consul's API need --renew", name_);
+    }
+    if (request_.wants_certificate && !own_tokens_.empty() &&
+        std::ranges::none_of(own_tokens_, &StoredToken::is_linked)) {
+      warn("the token of {} is older than feature level {}, so the certificate's rights in Consul's API need --renew",
+           name_, store::kFeatureOfGrants);
+    }
+  }
+
+  // A right replaces the role's right on the same range, so a new right to read must keep an earlier one to write.
+  void plan_role() {
+    plan_.adds_role = !state_.roles.contains(plan_.role);
+    std::vector<KeyGrant> held = plan_.adds_role ? std::vector<KeyGrant>() : state_.roles.at(plan_.role);
+    for (KeyGrant right : request_.rights.keys) {
+      const auto has_other_kind = [&](const KeyGrant& one) {
+        return one.key == right.key && one.end == right.end && one.kind != right.kind;
+      };
+      if (std::ranges::any_of(held, has_other_kind)) right.kind = KeyGrant::Kind::ReadWrite;
+      plan_.added_rights.push_back(right);
+      held.push_back(std::move(right));
+    }
+  }
+
+  // The policy also takes the rules that a local token has got while the datacenter was a secondary one.
+  void plan_policy() {
+    std::set<std::string> rules = request_.rights.rules;
+    for (const StoredToken& token : own_tokens_) {
+      for (const auto& line : absl::StrSplit(token.own_rules, '\n', absl::SkipEmpty()))
+        rules.insert(std::string(line) + '\n');
+    }
+    plan_.stored_policy = state_.consul->policy;
+    plan_.stored_policy->rules = with_missing_rules(state_.consul->policy.rules, rules);
+    if (plan_.makes_context) plan_.new_token = GrantPlan::NewToken();
+  }
+
+  // A user without a token gets one in any case, so that a later renewal finds the rules.
+  void plan_local_token() {
+    if (plan_.makes_context || own_tokens_.empty()) {
+      const std::string earlier = own_tokens_.empty() ? "" : own_tokens_.front().own_rules;
+      plan_.new_token = {.is_local = true, .own_rules = with_missing_rules(earlier, request_.rights.rules)};
+      return;
+    }
+    plan_.updated_tokens = own_tokens_;
+    for (StoredToken& token : plan_.updated_tokens) {
+      token.own_rules = with_missing_rules(token.own_rules, request_.rights.rules);
+    }
+  }
+
+  void end_own_tokens() {
+    for (const StoredToken& token : own_tokens_) plan_.ended_tokens.push_back(token.accessor);
+  }
+
+  // ---- The revocation
+
+  // The rights go, too, because a later grant to this name would inherit them. A clone of the token, which has both the
+  // role and the policy, keeps neither alive. A promoted datacenter has the tokens of the former primary's grants, but
+  // not their users.
+  Result<> plan_revocation() {
+    if (!user_exists_ && own_tokens_.empty()) return plan_end_of_orphaned_admin();
+    const bool keeps_role = !users_with_role_.empty();
+    const bool keeps_policy = keeps_role || policy_serves_others_;
+    end_own_tokens();
+    if (policy() != nullptr && !keeps_policy) plan_.deleted_policy = policy()->id;
+    plan_.deletes_role = !keeps_role && state_.roles.contains(plan_.role);
+    plan_.deletes_user = user_exists_;
+    const char* const user = user_exists_ ? "the user, " : "";
+    const char* const no_user = user_exists_ ? "" : "; there was no user";
+    if (!heir_.empty()) {
+      plan_.revocation =
+          fail(Code::Invalid,
+               "the user is deleted, but its token is still valid: repeat the command in the datacenter " + heir_);
+    } else if (keeps_role) {
+      plan_.revocation =
+          user_exists_
+              ? "deleted the user and the token; the role and the policy stay, because another user has the role"
+              : "deleted the token; there was no user";
+    } else if (keeps_policy) {
+      plan_.revocation =
+          fmt::format("deleted {}the token and the role; the policy stays, because others hold it{}", user, no_user);
+    } else {
+      plan_.revocation = fmt::format("deleted {}the token, the role and the policy{}", user, no_user);
+    }
+    return {};
+  }
+
+  // The deletion of an administrator's user leaves its policy, which a later grant of that name would inherit.
+  Result<> plan_end_of_orphaned_admin() {
+    const bool is_of_admin = policy() != nullptr && has_rule(policy()->rules, kRuleOfAdmin);
+    if (!is_of_admin || !policy_holders_.empty()) return fail(Code::NotFound, "there is no user " + name_);
+    plan_.deleted_policy = policy()->id;
+    plan_.revocation = "deleted the policy; there was no user";
+    return {};
+  }
+
+  const GrantState& state_;
+  const GrantRequest& request_;
+  const std::string& name_ = request_.name;
+  const bool user_exists_ = state_.users.contains(name_);
+  GrantPlan plan_;
+  bool is_local_ = false;
+  std::string heir_;  // the primary datacenter, if it manages the token that this datacenter granted as the primary
+  std::vector<StoredToken> own_tokens_;  // an interrupted renewal may leave two
+  std::vector<std::string> users_with_role_;
+  std::vector<StoredToken> tokens_with_role_;
+  std::vector<std::string> policy_holders_;  // each as "the token ID" or "the role NAME"
+  bool policy_serves_others_ = false;        // a holder of the policy lacks the role
+};
+
+}  // namespace
+
+Result<GrantPlan> plan_grant(const GrantState& state, const GrantRequest& request) {
+  return GrantPlanner(state, request).run();
+}
+
+}  // namespace witan::cli
