@@ -26,7 +26,7 @@ class Command(NamedTuple):
     line: str
     side: str  # the cluster that the command may change
     scope: str = None  # the prefix of the keys, or the name of the grant; None: the command only reads
-    on_success: object = None  # gets the output; checks the effect, and updates the model
+    on_success: object = None  # checks the effect, and updates the model; its argument is the output, if that is whole
 
 
 class Walk:
@@ -127,11 +127,12 @@ class Walk:
             return max((step for (at, other), step in self.promoted.items()
                         if at == where and (other.startswith(prefix) or prefix.startswith(other))), default=0)
 
-        def check(_):
+        def check(output):
             if mode == "--promote":
                 self.promoted[side, prefix] = len(self.log)
                 return
-            assert self.below(self.after, side, prefix) == self.below(self.state, source, prefix), "the copy differs"
+            is_equal = self.below(self.after, side, prefix) == self.below(self.state, source, prefix)
+            assert is_equal == (output is not None), "effect"
             if "--demote" in mode and ("--overwrite" in mode or last_promotion(source) > last_promotion(side)):
                 self.demoted[side, prefix] = len(self.log)
                 self.promoted.pop((side, prefix), None)
@@ -183,11 +184,13 @@ class Walk:
         assert "--json" not in command.line or all(json.loads(each) for each in done.stdout.splitlines()), "sound"
         self.after = self.snapshot(with_access=command.line.startswith("grant") or len(self.log) % 20 == 0)
         changed = {place for place in self.state | self.after if self.state.get(place) != self.after.get(place)}
-        has_acted = done.returncode == 0 or (done.returncode == 3 and command.scope is not None)
+        # `mirror --once` copies the changes of the source before it finds the writes of other clients.
+        has_copied = "other clients have changed the copy" in done.stderr
+        has_acted = done.returncode == 0 or has_copied or (done.returncode == 3 and command.scope is not None)
         assert not changed or (has_acted and command.scope is not None), f"unchanged: {changed}"
         assert all(side == command.side and key.startswith(command.scope) for side, key in changed), f"scope: {changed}"
-        if done.returncode == 0 or (has_acted and "--promote" in command.line):
-            command.on_success(done.stdout)
+        if done.returncode == 0 or (has_acted and is_mirror):
+            command.on_success(None if has_copied else done.stdout)
         self.state = self.after
 
     def run(self, kinds, steps):
