@@ -9,6 +9,7 @@ endif()
 
 set(WITAN_SANITIZE "" CACHE STRING "Sanitizers to build with, as for -fsanitize= (address,undefined or thread)")
 option(WITAN_QUICK_SANITIZERS "Build with sanitizers in less time, for CI (clang only)" OFF)
+option(WITAN_COVERAGE "Count the lines that run, for ./dev accept coverage (clang only)" OFF)
 option(WITAN_FUZZ "Build the libFuzzer targets (clang only)" OFF)
 option(WITAN_TESTS "Also build unit tests and benchmarks" ON)
 option(WITAN_UNITY "Compile several sources of a module as one" ON)
@@ -61,6 +62,13 @@ else()
   endif()
 endif()
 
+if(WITAN_COVERAGE)
+  # %c maps the counters into the file, so that a killed server counts, too. %m gives each program one file.
+  set(profile "-fprofile-instr-generate=${CMAKE_BINARY_DIR}/profiles/%c%m.profraw")
+  add_compile_options(${profile} -fcoverage-mapping -mllvm=-runtime-counter-relocation)
+  add_link_options(${profile})
+  set(CMAKE_CXX_FLAGS_RELEASE "-O1")
+endif()
 if(WITAN_SANITIZE)
   # Sanitizer reports need line tables only; full debug information would double the build time.
   add_compile_options(-fsanitize=${WITAN_SANITIZE} -fno-sanitize-recover=all -fno-omit-frame-pointer)

@@ -8,6 +8,7 @@ import time
 
 import debian13
 import install
+import line_coverage
 import project
 import python_package
 import stages
@@ -39,7 +40,7 @@ DELIVERY = {
     "kubernetes": ("test_kubelet.py", ["amd64"]),
     "systemd": ("test_systemd.py", []),
 }
-PARTS = ("code", "access", *MARKS, *DELIVERY, "python", "year", "debian13")
+PARTS = ("code", "access", *MARKS, *DELIVERY, "python", "year", "coverage", "debian13")
 
 # The part `access` repeats the tests with these words in their names or in the names of their files.
 ACCESS_WORDS = ("access", "acl", "audit", "auth", "login", "rights", "security", "switching_on", "token")
@@ -100,6 +101,9 @@ def run_years(seeds: str | None, tally: suites.Tally) -> None:
 def run_part(part: str, name: str | None, tally: suites.Tally) -> None:
     if part == "code":
         stages.run(stages.BEYOND_CI, name, tally)
+        return
+    if part == "coverage":
+        line_coverage.run(tally)
         return
     if part == "debian13":
         debian13.run(name, tally)

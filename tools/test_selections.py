@@ -59,7 +59,7 @@ def selections(monkeypatch):
         if stage.run in (stages.run_long_tests, stages.run_python_tests):
             stage.run(None, suites.Tally())
     found = {"ci": calls.copy()}
-    for part in set(accept.PARTS) - {"code", "debian13"}:  # these two only repeat tests of the others
+    for part in set(accept.PARTS) - {"code", "coverage", "debian13"}:  # these only repeat tests of the others
         calls.clear()
         accept.run_part(part, None, suites.Tally())
         found[part] = calls.copy()
