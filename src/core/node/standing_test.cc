@@ -5,7 +5,7 @@
 
 namespace witan::node::standing_test {
 
-using testing::HasSubstr;
+using ::testing::HasSubstr;
 
 TEST(Standing, TheGravestMarkCountsAndIsNamed) {
   Identity identity{.cluster_id = 0xa, .name = "n1"};
