@@ -63,11 +63,11 @@ def start(witan_server, client, tmp_path):
         with contextlib.suppress(ProcessLookupError):
             os.killpg(worker.process.pid, signal.SIGKILL)
 
-    def start(name, *flags, kind="Client"):
+    def start(name, *flags, kind="Client", more=""):
         folder, prefix = tmp_path / name, "async " * (kind == "AsyncClient")
         folder.mkdir()
         code = JOBS.format(kind=kind, endpoint=witan_server.endpoint, name=name, prefix=prefix)
-        (folder / "jobs.py").write_text(code)
+        (folder / "jobs.py").write_text(code + more)
         popen = functools.partial(subprocess.Popen, cwd=folder, start_new_session=True)
         words = [sys.executable, "-m", "witan", "worker", "jobs:queue", *flags]
         worker = stack.enter_context(harness.RunningProcess(words, popen=popen))
@@ -106,6 +106,30 @@ def test_signals_for_all_processes_spend_no_attempt(start, tmp_path, number):
     (tmp_path / "go").touch()
     assert worker.wait(60) == 0
     assert states(queue) == [("waiting", 0), ("waiting", 0), ("done", 1)]
+
+
+def test_sighup_stops_the_worker_in_order(start, tmp_path):
+    queue, worker = start("q", more="import signal; signal.signal(signal.SIGHUP, signal.SIG_DFL)")
+    call(queue, "waits")
+    wait_for(worker, "running")
+    worker.process.send_signal(signal.SIGHUP)
+    eventually(lambda: queue.list().workers[0].capacity == 0)
+    (tmp_path / "go").touch()
+    assert worker.wait(60) == 0 and states(queue) == [("done", 1)]
+
+
+@pytest.mark.parametrize(
+    "call_at_import", ["signal.signal(1, signal.SIG_IGN)", "signal.signal(1, print)", "faulthandler.register(1)"]
+)
+def test_ignored_or_handled_sighup_is_no_stop(start, call_at_import):
+    queue, worker = start("q", more=f"import faulthandler, signal, sys; sys.stdout = sys.stderr; {call_at_import}")
+    queue.wait(call(queue, "process"), 60)
+    worker.process.send_signal(signal.SIGHUP)
+    if "SIG_IGN" not in call_at_import:
+        wait_for(worker, "<frame" if "print" in call_at_import else "most recent call first")
+    assert queue.wait(call(queue, "process"), 60).state == "done"
+    worker.process.terminate()
+    assert worker.wait(60) == 0
 
 
 def test_hanging_calls_end_with_a_new_process_or_after_the_grace(start, tmp_path):

@@ -2,11 +2,14 @@
 
 import argparse
 import asyncio
+import contextlib
 import importlib
 import json
 import logging
 import operator
 import os
+import pathlib
+import re
 import signal
 import socket
 import sys
@@ -88,6 +91,15 @@ def log_output(as_json: bool) -> logging.Handler:
     return output
 
 
+def has_default_action(number: int) -> bool:
+    """Also asks the kernel, because getsignal() does not know a handler of C code, such as that of faulthandler."""
+    with contextlib.suppress(OSError):
+        masks = re.findall(rb"^Sig(?:Ign|Cgt):\s*(\w+)", pathlib.Path("/proc/self/status").read_bytes(), re.MULTILINE)
+        if any(int(mask, 16) >> (number - 1) & 1 for mask in masks):
+            return False
+    return signal.getsignal(number) == signal.SIG_DFL
+
+
 def stop_at_signals(board: Board, stop: Callable[[], None]) -> None:
     """The parent counts the signals, and ends this process at the second one."""
     process = os.getpid()
@@ -102,6 +114,8 @@ def stop_at_signals(board: Board, stop: Callable[[], None]) -> None:
 
     for number in STOP_SIGNALS:
         signal.signal(number, on_signal)
+    if has_default_action(signal.SIGHUP):  # nohup ignores the signal, and the module may handle it
+        signal.signal(signal.SIGHUP, on_signal)
 
 
 def work(options: argparse.Namespace, board: Board) -> None:

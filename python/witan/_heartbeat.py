@@ -7,6 +7,7 @@ block any of these as long as its attempt lasts. So each has a deadline, and the
 import asyncio
 import contextlib
 import math
+import signal
 import sys
 import threading
 import time
@@ -86,6 +87,8 @@ class Heartbeat:
             with self._lock:
                 self._board.deadline = self._deadline()
                 self._send_probe()
+            # A function may replace the handler at any time.
+            self._board.stops_at_hangup = signal.getsignal(signal.SIGHUP) is signal.getsignal(signal.SIGTERM)
             stopping_s += BEAT_S if self._board.stops else 0
             if stopping_s == _QUIET_STOP_S and self._calls:
                 log.warning("waiting for running functions; a second signal ends them, and --grace limits this wait")

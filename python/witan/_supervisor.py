@@ -57,12 +57,12 @@ class Supervisor:
             elif is_replacement and code > 0 and self._board.phase == Phase.IMPORTING and not self._stops():
                 # The module has worked before, so an outage or a deploy is the likely cause.
                 self._log.error("the new process could not import the module; the next try is in %d s", pause_s)
-                if signal.sigtimedwait(STOP_SIGNALS, pause_s) is not None:
+                if signal.sigtimedwait(self._stop_signals(), pause_s) is not None:
                     _end_as(0)
                 pause_s = min(2 * pause_s, _LONGEST_PAUSE_S)
             else:
                 _end_as(code)
-            self._board = Board()
+            self._board = Board(self._board.stops_at_hangup)
         _native.end_with_parent()
         if os.getppid() != parent:
             os._exit(1)
@@ -73,6 +73,9 @@ class Supervisor:
 
     def _stops(self) -> bool:
         return self._first_signal is not None or bool(self._board.stops)
+
+    def _stop_signals(self) -> tuple[int, ...]:
+        return (*STOP_SIGNALS, signal.SIGHUP) if self._board.stops_at_hangup else STOP_SIGNALS
 
     def _watch(self) -> int | None:
         """Waits for the end of the child. Returns the code for _end_as(), or None if a new child should follow."""
@@ -107,17 +110,22 @@ class Supervisor:
         return None
 
     def _on_signal(self, arrived: signal.struct_siginfo) -> None:
-        """The first stop lets the running tasks end. The second one ends the sessions, so that others take over."""
+        """The first stop lets the running tasks end. The second one ends the sessions, so that others take over.
+
+        SIGHUP is never the second stop, because a closed terminal and systemd send SIGHUP in addition to other signals.
+        """
         number = arrived.si_signo
         if number in STOP_SIGNALS and self._first_signal is not None:
             if number != self._first_signal or time.monotonic() >= self._echo_ends:
                 self._kill_child(with_descendants=False)
                 _end_as(-number)
             return
-        if number in STOP_SIGNALS:
+        is_stop = number in self._stop_signals()
+        if is_stop and self._first_signal is None:
             self._first_signal, self._echo_ends = number, time.monotonic() + _ECHO_S
             self._begin_grace()
-        if arrived.si_code != _SI_KERNEL:
+        # A closed terminal signals only the leader of its session.
+        if arrived.si_code != _SI_KERNEL or (is_stop and number == signal.SIGHUP):
             os.kill(self._child, number)
 
     def _end_hanging_child(self) -> int | None:
@@ -125,7 +133,7 @@ class Supervisor:
             self._log.warning("the GIL, the event loop or its pool of threads is blocked beyond the end of an attempt")
         has_failed, stops = self._board.phase == Phase.HANGS_AFTER_ERROR, self._stops()
         self._kill_child(with_descendants=True)
-        if not has_failed and not stops and signal.sigtimedwait(STOP_SIGNALS, 0) is None:
+        if not has_failed and not stops and signal.sigtimedwait(self._stop_signals(), 0) is None:
             return None
         self._log.warning("the worker has stopped without the functions that hang")
         return 1 if has_failed else 0

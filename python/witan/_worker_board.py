@@ -36,9 +36,11 @@ class Board:
     deadline = _Word(1)  # by time.monotonic(): if the child has not moved it by then, the child is stuck
     stops = _Word(2)  # a signal has asked the worker to stop
     has_left = _Word(3)  # the answer to must_leave
+    stops_at_hangup = _Word(4)  # SIGHUP has the same handler as SIGTERM
     # Written by the parent
-    must_leave = _Word(4)  # the child must stop its worker and end its sessions, because it will be killed
+    must_leave = _Word(5)  # the child must stop its worker and end its sessions, because it will be killed
 
-    def __init__(self) -> None:
+    def __init__(self, stops_at_hangup: float = False) -> None:
         self.words = memoryview(mmap.mmap(-1, mmap.PAGESIZE)).cast("d")
         self.deadline = math.inf
+        self.stops_at_hangup = stops_at_hangup  # the value of the previous child holds during the import
