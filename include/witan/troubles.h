@@ -17,7 +17,7 @@ namespace witan {
 //   Exhausted    a session gets no lease because of a quota or a limit, or a quota has refused writes for 10 s
 //   Io           the cache file of a Config cannot be written, or that of a Service cannot be used
 //   NotFound     the guard of a Service has begun to keep instances; reported at once
-//   Timeout      the handler of a task hangs beyond its timeout; reported once for each handler
+//   Timeout      a task's handler hangs beyond its timeout, or the function of Election::run() after a stop; once each
 //   Unavailable  no member has served a request for 10 s, or TLS keeps a lease from being renewed
 // A refusal is reported when it has recurred for 2 s, and at once if it hits the renewal of a lease. Refusals and
 // outages are each reported at most once a minute. A client with wrong addresses or options reports its error once.

@@ -166,6 +166,17 @@ def test_candidate_leads_again_after_a_loss_and_after_an_exception(client, caplo
     eventually(lambda: client.list("/leader") == [])
 
 
+def test_leader_that_hangs_after_its_stop_is_reported(client, caplog):
+    leads, end = threading.Event(), threading.Event()
+    with client.session().election("/leader").candidate()(lambda _: leads.set() or end.wait(120)) as leading:
+        assert leads.wait(60)
+        leading.stop()
+        try:
+            eventually(lambda: "the leader's function of /leader still runs" in caplog.text, 60)
+        finally:
+            end.set()
+
+
 def test_async_candidate_is_cancelled_at_its_stop_and_resigns(own, caplog):
     async def main():
         election = own.session(ttl=600).election("/leader")

@@ -5,12 +5,15 @@
 #include <optional>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "client/connection/election.h"
 #include "client/library/holding_state.h"
 #include "client/library/session_state.h"
 #include "client/library/synchronization/waiting.h"
 #include "client/library/term_pace.h"
 #include "client/library/watch_state.h"
+#include "foundation/env/timer.h"
 
 namespace witan {
 namespace library {
@@ -41,6 +44,28 @@ class LeaderSubscription final : public Subscription {
   const Cancelled cancelled_;
   const SharedCallback<Leader> on_change_;
   client::Observer observer_;
+};
+
+// Reports a function of Election::run() that hangs after a stop. Lives on the loop, until the function returns.
+class LeadWatchdog {
+ public:
+  LeadWatchdog(client::Api& api, std::string name) : api_(api), name_(std::move(name)), timer_(api.loop()) {}
+
+  void on_stop() {
+    timer_.start(kHangsAfter, [this] {
+      api_.troubles().report(
+          {Code::Timeout, fmt::format("the leader's function of {} still runs {} s after the stop, and keeps the "
+                                      "leadership unless released: let the function return at its stop",
+                                      name_, kHangsAfter.count())});
+    });
+  }
+
+ private:
+  static constexpr seconds kHangsAfter{5};  // as for the handler of a task
+
+  client::Api& api_;
+  const std::string name_;
+  env::Timer timer_;
 };
 
 }  // namespace
@@ -81,7 +106,13 @@ Result<> Election::run(std::string value, std::stop_token stop, const std::funct
     if (!place && stop.stop_requested()) break;
     if (!place) return std::move(place).error();
     Leadership leadership(library::HoldingState::make(session_, *place, client::Election::token(*place)));
-    const std::stop_callback stopped(stop, [held = leadership.state_] { held->stop.request_stop(); });
+    library::OnLoop<library::LeadWatchdog> watchdog(session_->shared_engine(), [name = name_](client::Api& api) {
+      return std::make_unique<library::LeadWatchdog>(api, name);
+    });
+    const std::stop_callback stopped(stop, [&watchdog, held = leadership.state_] {
+      if (!watchdog.engine().forked()) watchdog.run([](library::LeadWatchdog& own) { own.on_stop(); });
+      held->stop.request_stop();
+    });
     pace.time([&] { lead(leadership); });
   }
   return {};
