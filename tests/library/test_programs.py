@@ -151,6 +151,15 @@ def test_timed_out_task_leaves_no_process_and_spares_its_neighbour(witan):
     assert neighbour.running() == Family.KINDS
 
 
+def test_retry_starts_after_the_end_of_a_timed_out_command(witan):
+    witan.run("task submit", "data", "--id=t", "--attempts=2", "--attempt-timeout=2s", "--backoff=1ms")
+    # The first attempt holds the file's lock until SIGKILL.
+    script = f"trap '' TERM; exec 9> {witan.directory}/lock; flock -n 9 && [ $WITAN_TASK_ATTEMPT = 2 ] || sleep 600"
+    witan.start("task work", "--capacity=2", script=script)
+    witan.run("task wait", "t")
+    assert witan.tasks()["t"]["attempts"] == 2
+
+
 def test_named_exit_code_and_oversized_output_fail_the_task_at_once(witan):
     scripts = {"a": "exit 64", "b": "exit 78", "c": "exit 1", "d": "yes", "e": "head -c 1048576 /dev/zero"}
     for name, script in scripts.items():

@@ -525,7 +525,11 @@ void Worker::time_out(RunId id) {
   Attempt& attempt = attempts_.at(id);
   attempt.error = "the attempt timed out after " + wire::duration_text(attempt.claim.record.policy.timeout);
   advance(id, Attempt::Phase::Deferred);
-  if (!attempt.claim.record.exclusive) end_deferred(id);
+  if (!attempt.claim.record.exclusive && !attempt.is_awaited) end_deferred(id);
+}
+
+void Worker::await_return(RunId id) {
+  if (Attempt* attempt = find_claimed(id)) attempt->is_awaited = true;
 }
 
 void Worker::end_deferred(RunId id) {

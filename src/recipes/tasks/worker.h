@@ -92,6 +92,8 @@ class Worker {
   void finish(RunId id, Outcome outcome);
   // Gives the task back without spending the attempt. Ignores a claim that has ended.
   void release(RunId id);
+  // After a timeout, keeps the task assigned until this handler has returned. Ignores a claim that has ended.
+  void await_return(RunId id);
   // Takes no more tasks, gives back the tasks that have not started, and waits for the handlers.
   void stop();
   bool leads() const { return leader_ != nullptr; }
@@ -104,6 +106,7 @@ class Worker {
     bool interrupted = false;  // by stop()
     bool stuck = false;
     bool is_reported = false;  // as hanging
+    bool is_awaited = false;   // see await_return()
     // Deferred: the attempt has failed with `error`, but the write waits. Ending: a write has no answer.
     enum class Phase : uint8_t { Claimed, Deferred, Ending, Ended } phase = Phase::Claimed;
     std::string error{};

@@ -73,6 +73,8 @@ class TaskProgram {
 
   Result<std::string> run(TaskAttempt& task) {
     const std::stop_callback on_hurry(hurry.get_token(), [&task] { task.release(); });
+    // The retry must not start while the program ignores the SIGTERM of a timeout.
+    library::retry_only_after_return(task);
     // The limit is that of the session, so that the program of a cancelled task gets its notice.
     Result<os::JobResult> job =
         os::run_job({.words = words_,

@@ -41,6 +41,10 @@ class TaskQueueState {
 // The time of boot_now() at which the attempt times out.
 Instant timeout_of(const TaskAttempt& attempt);
 
+// Keeps a task that times out assigned until its handler has returned. Called by a handler of work() that returns soon
+// after its stop.
+void retry_only_after_return(const TaskAttempt& attempt);
+
 // Stores `text` as the error of the task, if the handler then succeeds. Called on the thread of the handler.
 void set_warning(const TaskAttempt& attempt, std::string text);
 

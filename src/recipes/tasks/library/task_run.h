@@ -2,6 +2,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -25,7 +26,8 @@ struct TaskRun {
   const tasks::Keys keys;
   const tasks::Claim claim;
   const std::string data;
-  const WallTime wall_start;  // only the loop has a wall clock
+  const WallTime wall_start;                   // only the loop has a wall clock
+  const std::function<void()> await_return{};  // calls that function of the worker; null for a sample
   const Instant start = boot_now();
   std::atomic<bool> completes_itself = false;                // the handler has called completion()
   std::atomic<milliseconds> retry_pause = milliseconds(-1);  // negative: the backoff applies

@@ -37,6 +37,8 @@ Instant timeout_of(const TaskAttempt& attempt) {
   return run.start + run.claim.record.policy.timeout;
 }
 
+void retry_only_after_return(const TaskAttempt& attempt) { TaskRun::of(attempt).await_return(); }
+
 void set_warning(const TaskAttempt& attempt, std::string text) { TaskRun::of(attempt).warning = std::move(text); }
 
 namespace {
@@ -195,7 +197,8 @@ class TaskWork {
         std::make_shared<HoldingState>(session_, claim.place, claim.place.create_revision, std::move(release));
     crew_->holdings.emplace(id, holding);
     const WallTime now = session_->on_loop().api().loop().wall();
-    std::shared_ptr<TaskRun> run(new TaskRun{id, keys_, claim, std::move(data), now});
+    const auto await_return = [this, id] { tell([id](tasks::Worker& worker) { worker.await_return(id); }); };
+    std::shared_ptr<TaskRun> run(new TaskRun{id, keys_, claim, std::move(data), now, await_return});
     std::unique_lock lock(crew_->mutex);
     crew_->started.emplace_back(std::move(holding), std::move(run));
     wake_handler(std::move(lock));
