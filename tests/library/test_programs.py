@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import signal
+import subprocess
 
 import pytest
 
@@ -192,6 +193,16 @@ def test_sigterm_for_worker_and_command_spends_no_attempt(witan, order, trap):
     assert worker.wait(TIMEOUT_S) == 0
     task = witan.tasks()["t"]
     assert (task["state"], task["attempts"]) == ("waiting", 0)
+
+
+def test_worker_without_a_reader_says_why_it_stops(witan):
+    witan.run("task submit", "data")
+    reader, writer = os.pipe()
+    os.close(reader)
+    with open(writer, "wb") as output:
+        done = subprocess.run(witan.argv("task work", "--", "true"), stdout=output, stderr=subprocess.PIPE, text=True,
+                              timeout=TIMEOUT_S, check=False)
+    assert done.returncode == 1 and "standard output has no reader" in done.stderr
 
 
 def test_sigterm_for_the_command_alone_spends_an_attempt(witan):

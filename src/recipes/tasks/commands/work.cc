@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <cerrno>
 #include <mutex>
 #include <set>
 #include <stop_token>
@@ -141,6 +142,8 @@ class TaskProgram {
     const std::lock_guard lock(output_);
     if (!warning.empty() && !json_) print_error(fmt::format("witan: warning: {}: {}", one_line_of(task.id()), warning));
     if (print_now(line) == kDone) return;
+    // print_now() is silent about a closed pipe, which is the normal end only of a command that lists.
+    if (errno == EPIPE && exit_code == kDone) print_error("witan: standard output has no reader, so the worker stops");
     exit_code = kError;
     stop.request_stop();
   }
