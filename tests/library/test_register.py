@@ -93,6 +93,14 @@ def test_program_and_follower_start_without_the_cluster(member, start, tmp_path)
     eventually(lambda: listed(file), ignoring=ValueError)
 
 
+def test_address_that_is_no_host_is_registered_with_a_warning(member):
+    wrong = ["10.0.0.1:80", "http://web", "two words", "10.0.0.256", "a..b"]
+    for address in [*wrong, "10.0.0.1", "fe80::1%eth0", "shop_web-1.example."]:
+        done = run_witan("register", "web", "--port", "1", "--no-wait", "--node", "n", "--address", address,
+                         "--endpoints", member.endpoint, "--", "true")
+        assert ("nor a host name" in done.stderr) == (address in wrong), address
+
+
 @pytest.mark.parametrize(("words", "code"), [
     ("register web --port 1", 2), ("register web --port 0 -- true", 2), ("register web --port 1 -- /missing", 127),
     ("register web --port 1 --probe udp -- true", 2), ("services --follow x", 2), ("services web --guard", 2),

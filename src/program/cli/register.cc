@@ -4,12 +4,15 @@
 #include <optional>
 #include <string>
 
+#include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
 #include "client/library/boot_clock.h"
+#include "foundation/env/name_service.h"
 #include "foundation/os/interfaces.h"
 #include "foundation/os/name_service.h"
 #include "foundation/os/programs/job.h"
+#include "foundation/wire/dns.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/keep_trying.h"
@@ -37,6 +40,13 @@ constexpr std::string_view kRegisterHelp = R"(Examples:
 The program also starts and keeps running while no server answers. At SIGTERM or SIGINT, the instance is deregistered,
 and the program gets the signal after --drain, or at a second signal. Other signals go to the program at once.
 )";
+
+// Accepts underscores, because the names of containers have them.
+bool is_ip_or_host_name(const std::string& text) {
+  if (env::is_ip_address(text)) return !wire::parse_ip(text.substr(0, text.find('%'))).empty();
+  const auto fits = [](unsigned char c) { return absl::ascii_isalnum(c) || c == '-' || c == '_' || c == '.'; };
+  return std::ranges::all_of(text, fits) && wire::DnsName::parse(text).has_value();
+}
 
 Result<std::string> instance_address_of(const ClientCommand& command, const Arguments& arguments) {
   if (arguments.has("--address")) return arguments.text("--address");
@@ -192,6 +202,12 @@ int register_program(const Client& client, const ClientCommand& command, const A
   const Result<Probe> probe = registered_probe_of(arguments);
   if (!probe) return fail_usage(probe.error().message);
   if (const Result<> found = os::find_program(arguments.program[0]); !found) return fail_program(found.error());
+  if (arguments.has("--address") && !is_ip_or_host_name(instance->address)) {
+    print_error(
+        fmt::format("witan: warning: --address {} is neither an IP address nor a host name, so callers may not "
+                    "reach the instance",
+                    instance->address));
+  }
   // A second copy would replace the instance of the first one, fail to listen, and take the instance away at its end.
   if (!arguments.has("--no-wait") && os::takes_connections({instance->address, instance->port}, kRegisterTick)) {
     return fail_without_advice(
