@@ -85,6 +85,14 @@ def test_losses_are_logged_heard_and_raised_on_request(client, witan_server, cap
     assert heard.get(timeout=30) == "late"
 
 
+def test_listener_with_wrong_parameters_is_reported_at_once(client, session, caplog):
+    worker = client.queue("/q").worker()(print)
+    session.on_loss(lambda optional=1: None), session.on_loss(dict), worker.on_end(lambda error: None)
+    assert "will fail" not in caplog.text
+    session.on_loss(lambda lock: None), worker.on_end(lambda: None)
+    assert caplog.text.count("will fail") == 2 and "'lock'" in caplog.text
+
+
 @pytest.fixture
 def slow_log(caplog):
     """A listener that starts before a line is logged has time to look at the log without that line."""

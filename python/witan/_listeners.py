@@ -3,20 +3,35 @@
 import asyncio
 import contextlib
 import contextvars
+import inspect
 import threading
 from collections.abc import Callable
 
-from witan._handlers import Handler, check_handler, result_of, run_handler
+from witan._handlers import Handler, check_handler, log, result_of, run_handler
 from witan._modes import Async, Blocking, complete
 
 _running: set[asyncio.Task[None]] = set()  # a loop keeps only weak references to its tasks
 
 
+def _warn_unless_callable_with(function: Callable[..., object], arguments: int) -> None:
+    """Raises nothing, because a program with such a function works until the event."""
+    try:
+        signature = inspect.signature(function, follow_wrapped=False)
+    except (TypeError, ValueError):  # some built-in functions have no signature
+        return
+    try:
+        signature.bind(*range(arguments))
+    except TypeError as error:
+        name = getattr(function, "__qualname__", function)
+        log.warning("the function %s will fail, because it is called with %d argument(s): %s", name, arguments, error)
+
+
 class Listener:
     """Runs each call on a new thread, or as a task of the loop that has made this object. Any thread may call it."""
 
-    def __init__(self, mode: Blocking | Async, function: Callable[..., object]) -> None:
+    def __init__(self, mode: Blocking | Async, function: Callable[..., object], arguments: int = 0) -> None:
         check_handler(mode, function)
+        _warn_unless_callable_with(function, arguments)
         self._handler = Handler(function, lambda *arguments: result_of(function(*arguments)))
         self._loop = asyncio.get_running_loop() if isinstance(mode, Async) else None
         self._context = contextvars.copy_context()

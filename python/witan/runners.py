@@ -77,7 +77,7 @@ class Runner(Handle[Mode]):
 
     def on_end(self, function: OnEnd) -> OnEnd:
         """A decorator for a function that gets the error that has ended the work, or None after a stop."""
-        self._end.listen(Listener(self._mode, function))
+        self._end.listen(Listener(self._mode, function, arguments=1))
         return function
 
     def _close(self) -> None:
