@@ -130,6 +130,27 @@ def test_the_deletion_of_a_lock_reaches_a_listener_on_its_loop(own):
     assert asyncio.run(run()) == 0
 
 
+def test_listener_from_outside_a_loop_runs_on_the_loop_of_its_client(own, witan_server):
+    session, loops = own.session(3), queue.Queue()
+
+    @session.on_loss
+    async def lost():
+        loops.put(asyncio.get_running_loop())
+
+    async def run():
+        await session.lock("/l")
+        witan_server.cut_off()
+        assert await asyncio.to_thread(loops.get, timeout=60) is asyncio.get_running_loop()
+        witan_server.reconnect()
+        await session.lock("/other")
+        return asyncio.get_running_loop()
+
+    closed = asyncio.run(run())
+    witan_server.cut_off()
+    assert loops.get(timeout=60) is not closed
+    witan_server.reconnect()
+
+
 @pytest.mark.parametrize("fails", [False, True])
 def test_only_a_normal_end_of_the_block_counts_as_finished_work(client, caplog, fails):
     def take_part(fails=False, raises=False):

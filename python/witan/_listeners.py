@@ -27,25 +27,33 @@ def _warn_unless_callable_with(function: Callable[..., object], arguments: int) 
 
 
 class Listener:
-    """Runs each call on a new thread, or as a task of the loop that has made this object. Any thread may call it."""
+    """Runs each call on a new thread, or as a task of the loop that has made this object. Any thread may call it.
+
+    An object from outside a loop uses the loop of the client's latest wait, or else a new loop on the new thread.
+    """
 
     def __init__(self, mode: Blocking | Async, function: Callable[..., object], arguments: int = 0) -> None:
         check_handler(mode, function)
         _warn_unless_callable_with(function, arguments)
         self._handler = Handler(function, lambda *arguments: result_of(function(*arguments)))
-        self._loop = asyncio.get_running_loop() if isinstance(mode, Async) else None
+        self._mode = mode
+        self._loop: asyncio.AbstractEventLoop | None = None
+        with contextlib.suppress(RuntimeError):  # no loop runs
+            self._loop = asyncio.get_running_loop() if isinstance(mode, Async) else None
         self._context = contextvars.copy_context()
 
     def __call__(self, *arguments: object) -> None:
+        loop = (self._loop or self._mode._present_loop()) if isinstance(self._mode, Async) else None
         with contextlib.suppress(RuntimeError):  # the loop or the interpreter has ended
-            if self._loop is None:
+            if loop is None:
                 # No daemon, because a program often exits right after a loss or an end.
                 threading.Thread(target=self._run, args=arguments, name="witan-listener", daemon=False).start()
             else:
-                self._loop.call_soon_threadsafe(self._start_task, *arguments)
+                loop.call_soon_threadsafe(self._start_task, *arguments)
 
     def _run(self, *arguments: object) -> None:
-        complete(run_handler(self._handler, arguments))
+        run = asyncio.run if isinstance(self._mode, Async) else complete
+        run(run_handler(self._handler, arguments))
 
     def _start_task(self, *arguments: object) -> None:
         task = asyncio.create_task(run_handler(self._handler, arguments), context=self._context.copy())

@@ -6,6 +6,7 @@ Each operation is written once, as a coroutine. In the mode Blocking that corout
 import asyncio
 import math
 import time
+import weakref
 from collections.abc import Coroutine
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -49,8 +50,16 @@ class Blocking:
 class Async:
     """The mode of an AsyncClient and its objects: a call that waits is awaited."""
 
+    _latest_loop: weakref.ref[asyncio.AbstractEventLoop] | None = None
+
+    def _present_loop(self) -> asyncio.AbstractEventLoop | None:
+        """Returns the loop of the client's latest wait, unless that loop is closed."""
+        loop = self._latest_loop() if self._latest_loop else None
+        return None if loop is None or loop.is_closed() else loop
+
     async def read(self, channel: _native.Channel, timeout: float = math.inf, peeks: bool = False) -> News:
         """Waits for the next value of the channel."""
+        self._latest_loop = weakref.ref(asyncio.get_running_loop())
         own = LoopBell.current()
         rung = asyncio.Event()
         own.listen(channel, rung.set)

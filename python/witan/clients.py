@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import types
 from collections.abc import Callable, Sequence
 from typing import Any, Literal, Self, TypeVar
@@ -64,7 +65,7 @@ class BaseClient(Handle[Mode]):
         return client
 
     def _connect(self, make: Callable[[Any], Any], keep_trying: bool) -> None:
-        super().__init__(self._mode, None)
+        super().__init__(copy.copy(self._mode), None)  # a mode remembers the loop of its client
         self._keeps_trying = keep_trying
         self._remake = make
         self._revive(make)
