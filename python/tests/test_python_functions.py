@@ -103,6 +103,17 @@ def test_failures_that_a_retry_cannot_cure_take_one_attempt(client):
         assert plain.wait(plain.submit(), 60).attempts == 1
 
 
+def test_reading_a_task_of_another_function_warns_once(client, caplog):
+    tasks = client.queue("/q")
+    one, two = tasks.task(name="one")(lambda: 1), tasks.task(name="two")(lambda: 2)
+    with tasks.function_worker():
+        task = one.submit()
+        assert one.by_id(task.id).result(60) == 1 and one.by_id(task.id).info() and "is a call" not in caplog.text
+    wrong = two.by_id(task.id)
+    assert wrong.result(60) == 1 and wrong.info() and two.by_id(task.id).info()
+    assert caplog.text.count("is a call of one, and not of two") == 2
+
+
 def test_mistakes_of_the_caller_are_named(client):
     tasks = client.queue("/q")
     with pytest.raises(witan.InvalidError, match="no functions"):

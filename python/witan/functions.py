@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import functools
 import inspect
@@ -11,8 +12,8 @@ from typing import TYPE_CHECKING, Any, Generic, ParamSpec, Protocol, Self, Typed
 from witan import errors
 from witan._codec import Duration, delay_of
 from witan._direct_calls import call_directly
-from witan._function_calls import Call, decode_result, encode_call, with_tags
-from witan._handlers import result_of
+from witan._function_calls import Call, decode_call, decode_result, encode_call, with_tags
+from witan._handlers import log, result_of
 from witan._modes import Mode
 from witan._operations import InMode, operation
 from witan.task_records import Overlap, TaskId, TaskInfo, TaskSpec, ids_of
@@ -39,15 +40,17 @@ class FunctionOptions(TypedDict, total=False):
 class TaskResult(InMode[Mode], Generic[R, Mode]):
     """A submitted call. `existed`: the queue had a task with this `id`, so nothing was changed."""
 
-    def __init__(self, queue: TaskQueue[Mode], id: str, existed: bool) -> None:
+    def __init__(self, queue: TaskQueue[Mode], id: str, existed: bool, _function: str = "") -> None:
         self._mode = queue._mode
         self._queue: Any = queue  # its operations go through result_of(), which takes both modes
         self.id, self.existed = id, existed
+        self._unchecked_function = _function  # is compared with that of the task at the first read
 
     @operation
     async def result(self, timeout: Duration | None = None) -> R:
         """Waits for the function's result. Raises TaskFailedError, and NotFoundError after the retention."""
         task: TaskInfo = await result_of(self._queue.wait(self.id, timeout))
+        self._check_function(task)
         if task.state != "done":
             raise _failure_of(task)
         result: R = decode_result(task.result)
@@ -57,12 +60,25 @@ class TaskResult(InMode[Mode], Generic[R, Mode]):
     async def info(self) -> TaskInfo | None:
         """Reads the present state; None after the retention."""
         task: TaskInfo | None = await result_of(self._queue.get(self.id))
+        if task is not None:
+            self._check_function(task)
         return task
 
     @operation
     async def cancel(self) -> None:
         """Ends the task. Raises RefusedError if it is done or has failed."""
         await result_of(self._queue.cancel(self.id))
+
+    def _check_function(self, task: TaskInfo) -> None:
+        """Only warns, because a program may read the tasks of a function's former name."""
+        expected, self._unchecked_function = self._unchecked_function, ""
+        if not expected:
+            return
+        found = None
+        with contextlib.suppress(errors.InvalidError):
+            found = decode_call(task.data).function
+        if found != expected:
+            log.warning("the task %r is a call of %s, and not of %s", self.id, found or "no function", expected)
 
     def __repr__(self) -> str:
         return f"<witan.TaskResult {self.id!r}>"
@@ -112,8 +128,8 @@ class TaskFunction(InMode[Mode], Generic[P, Returned, R, Mode]):
         return self._spec_of(args, kwargs)
 
     def by_id(self, id: str) -> TaskResult[R, Mode]:
-        """Names a task of this function that any program has submitted."""
-        return TaskResult(self._queue, id, True)
+        """Names a task of this function that any program has submitted. Reading another task logs a warning."""
+        return TaskResult(self._queue, id, True, self.name)
 
     @operation
     async def schedule(
