@@ -235,6 +235,21 @@ def test_spare_thread_replaces_a_function_that_hangs(client):
         queue.function_worker(spare_threads=-1).run()
 
 
+def test_runner_gives_tasks_back_while_its_loop_is_blocked(own, client):
+    queue, plain, calls = own.queue("/q"), client.queue("/q"), []
+    queue.task(name="jobs.counts")(lambda: calls.append(1))
+
+    async def work():
+        async with queue.function_worker(capacity=2):
+            task = call(plain, "counts")  # this call and the next one block the loop
+            eventually(lambda: plain.list().workers[0].capacity == 0, 60)
+            eventually(lambda: states(plain) == [("waiting", 0)])
+            await queue.wait(task, 60)
+
+    asyncio.run(work())
+    assert states(plain) == [("done", 1)] and calls == [1]
+
+
 def test_failed_plain_function_of_an_async_queue_drops_its_locals(own, caplog, request):
     caplog.set_level("CRITICAL", "witan")  # a captured record keeps its traceback
     gc.disable()

@@ -11,7 +11,7 @@ from witan import _function_calls, _native, errors
 from witan._codec import Data, Duration, decode, delay_of, encode, expect
 from witan._function_workers import Functions, current_task
 from witan._handle import Handle, checked
-from witan._handlers import Handlers, Returns, check_handler
+from witan._handlers import Handlers, Returns, check_handler, log
 from witan._modes import Blocking, Mode
 from witan._operations import operation
 from witan.attempts import Task as Task
@@ -170,7 +170,10 @@ class TaskQueue(Handle[Mode]):
         """
 
         def decorate(handler: Callable[[Task[Mode]], Returns[Data | None]]) -> Runner[Mode]:
-            async def attempt(native: Any) -> Data:
+            async def attempt(native: Any, is_given_back: bool) -> Data:
+                if is_given_back:
+                    log.warning("a task of %r was given back, because the event loop or the GIL was blocked", self.name)
+                    return b""
                 return await Task(self._mode, native, cancel_at_stop)._run(handler)
 
             def start(handlers: Handlers) -> Run:
