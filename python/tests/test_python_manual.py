@@ -160,3 +160,12 @@ def test_one_wheel_passes_the_tests_on_later_pythons(tmp_path, monkeypatch, vers
     run(python, "-m", "pip", "install", "--no-index", "--target", tmp_path / "site", wheel)
     flags = ["-m", "not accept", "-n3", "--timeout=600", "--tb=short", "-p", "no:cacheprovider"]
     subprocess.run([python, "-m", "pytest", tests, *flags, "--basetemp", tmp_path / "t"], check=True)
+
+
+@pytest.mark.parametrize("locale", [{}, {"LC_CTYPE": "C"}, {"LC_CTYPE": "C.UTF-8"}])
+def test_the_command_passes_the_locale_on_unchanged(witan_server, locale):
+    command = [sys.executable, "-c", "import witan_command; witan_command.main()"]
+    variables = {name: value for name, value in os.environ.items() if not name.startswith(("LC_", "LANG"))}
+    words = ["lock", "/l", "--endpoints", witan_server.endpoint, "--", "sh", "-c", "echo ctype=${LC_CTYPE-unset}"]
+    output = subprocess.check_output([*command, *words], env=variables | locale, text=True, timeout=60)
+    assert f"ctype={locale.get('LC_CTYPE', 'unset')}" in output.splitlines()
