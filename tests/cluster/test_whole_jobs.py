@@ -96,6 +96,17 @@ def test_an_export_without_the_right_to_all_entries_says_so(app):
     assert app.execute("witan", "consul", "kv", "export", "app/").stderr.startswith("witan: note: it is unknown")
 
 
+def test_an_export_is_without_a_note_only_for_an_administrator_without_denials(recommended):
+    operator = recommended.operator
+    for level in ("read", "write"):
+        rules = f'acl = "{level}" key_prefix "" {{ policy = "read" }} key_prefix "hidden/" {{ policy = "deny" }}'
+        policy = operator.consul("PUT", "/v1/acl/policy", {"Name": f"export-{level}", "Rules": rules}).json
+        secret = operator.consul("PUT", "/v1/acl/token", {"Policies": [{"ID": policy["ID"]}]}).json["SecretID"]
+        assert "it is unknown" in operator.execute("witan", "consul", "kv", "export", f"-token={secret}").stderr
+    for administrator in (operator, recommended.grant("exporter", "--admin")):
+        assert administrator.execute("witan", "consul", "kv", "export").stderr == ""
+
+
 def test_a_command_names_the_limits_and_policies_that_it_removes(recommended):
     operator = recommended.operator
     assert "warning" not in operator.run("witan quota set /q/ --keys 5 --bytes 100")

@@ -11,6 +11,7 @@
 #include "foundation/os/input_file.h"
 #include "foundation/wire/json.h"
 #include "program/cli/consul_actions.h"
+#include "program/cli/import/consul_sight.h"
 #include "program/cli/terminal.h"
 
 namespace witan::cli {
@@ -66,15 +67,12 @@ Result<int> print_key_names(const ConsulClient& client, ConsulUrl url, const GoF
 // A listing omits the entries that the caller may not read, but the read of one such entry is denied. So a name that
 // only a rule for the whole prefix covers shows whether the caller has such a rule.
 void warn_of_partial_export(const ConsulClient& client, const std::string& prefix) {
-  const auto is_denied = [&](const std::string& path) {
-    const Result<ConsulAnswer> probe = client.call("GET", ConsulUrl(path));
-    return !probe && http::consul_status(probe.error()) == 403;
-  };
-  if (is_denied("kv/" + prefix + "~export")) {
+  const Result<ConsulAnswer> probe = client.call("GET", ConsulUrl("kv/" + prefix + "~export"));
+  if (!probe && http::consul_status(probe.error()) == 403) {
     print_error(fmt::format(
         "witan: warning: you may not read all entries with the prefix '{}', so the export may be incomplete", prefix));
-  } else if (is_denied("acl/policies")) {
-    // No answer shows a denial inside the prefix, and this caller cannot look one up.
+  } else if (!prove_administrator(client)) {
+    // No answer shows a denial inside the prefix.
     print_error("witan: note: it is unknown whether a narrower rule hides entries from you");
   }
 }
