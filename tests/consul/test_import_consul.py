@@ -126,6 +126,17 @@ def test_prune_takes_only_the_links_from_the_roles_of_etcd(new, stack, tmp_path)
     assert run_import(old, new, "--prune")["surplus"] == []
 
 
+def warnings_of_dry_run(source, target):
+    words = ("witan", "import", "consul", source.consul_listen, "--dry-run")
+    return target.operator.execute(*words, env={"CONSUL_HTTP_TOKEN": ROOT}).stderr
+
+
+def test_import_names_the_roles_of_etcd_that_read_all_entries(new, stack, tmp_path):
+    new.operator.witan("auth", "role", "grant", "auditor", "read", "", "--prefix")
+    said = warnings_of_dry_run(start_server(stack, tmp_path, "old"), new)
+    assert "the role auditor can read all imported entries" in said and said.count("warning") == 1
+
+
 def test_import_needs_the_context_of_an_administrator_and_names_the_end_of_open_access(new, stack, tmp_path):
     old = start_server(stack, tmp_path, "old", acl={})
     old.ask("PUT", "kv/app/colour", "blue")

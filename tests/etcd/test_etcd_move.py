@@ -247,6 +247,15 @@ def test_database_of_a_stopped_etcd_is_imported_with_a_bump(make_cluster):
         assert (etcd.value(b"k"), etcd.get(b"k").header.revision) == (b"v", 1002)
 
 
+def test_import_names_the_roles_that_reach_consuls_entries(new_cluster, tmp_path):
+    old = new_cluster("old", harness.EtcdServer).start()[0]
+    for role, prefix in (("auditor", ""), ("app", "/app/")):
+        witan("auth", "role", "grant", role, "read", prefix, "--prefix", endpoints=old.endpoint)
+    witan("backup", tmp_path / "etcd.db", endpoints=old.endpoint)
+    (note,) = json.loads(witan("import", "etcd", tmp_path / "etcd.db", "--dry-run", "--json"))["notes"]
+    assert "the role auditor can also read Consul's entries" in note
+
+
 def test_users_without_passwords_get_tokens_after_the_import(new_cluster, tmp_path):
     old, new = new_cluster("old", harness.EtcdServer).start()[0], new_cluster("new", WitanAsEtcd)[0]
     with access.Caller(old) as caller:

@@ -7,7 +7,9 @@
 
 #include <fmt/format.h>
 
+#include "core/auth/rights.h"
 #include "core/node/bootstrap.h"
+#include "foundation/base/printable.h"
 #include "foundation/wire/json.h"
 #include "program/cli/cluster/backup_file.h"
 #include "program/cli/cluster/contents.h"
@@ -15,6 +17,7 @@
 #include "program/main/restore.h"
 #include "program/migrate/etcd/import.h"
 #include "program/server/node_options.h"
+#include "services/registry/records.h"
 
 namespace witan::server {
 namespace {
@@ -37,6 +40,22 @@ Result<std::string> warning_about_skipped_hash(const std::string& path, env::Dis
          "etcd's log: if you can, start etcd and save a snapshot with `witan backup FILE --endpoints ADDRESS`";
 }
 
+// Consul's entries are keys, so a permission of etcd on a wide range also covers the entries.
+void note_roles_that_reach_consul(migrate::etcd::Imported& imported) {
+  const std::string root = registry::Settings().kv_root;
+  const std::string end = auth::end_of_prefix(root);
+  for (const auth::Role& role : imported.store->access()->roles) {
+    const auth::Rights rights = auth::Rights::compile(role.grants, {}, false);
+    const bool reads = rights.allows_some(auth::Resource::Key, auth::Verb::Read, {root, end});
+    const bool writes = rights.allows_some(auth::Resource::Key, auth::Verb::Write, {root, end});
+    if (role.name == auth::kRoot || (!reads && !writes)) continue;
+    imported.notes.push_back(fmt::format(
+        "the users of the role {} can also {} Consul's entries, which are the keys below {}: narrow the role before "
+        "Consul's clients store secrets",
+        printable(role.name), reads ? "read" : "write", root));
+  }
+}
+
 }  // namespace
 
 Result<migrate::etcd::Imported> read_etcd_snapshot(const ImportEtcd& options, env::Disk& disk,
@@ -56,7 +75,10 @@ Result<migrate::etcd::Imported> read_etcd_snapshot(const ImportEtcd& options, en
   }
   auto imported = migrate::etcd::import_snapshot(
       *file, options.skip_hash_check ? Checksum::Optional : Checksum::Required, progress);
-  if (imported) return imported;
+  if (imported) {
+    note_roles_that_reach_consul(*imported);
+    return imported;
+  }
   const Error& error = imported.error();
   if (error.code != Code::Corrupt) return fail(error.code, fmt::format("{}: {}", options.file, error.message));
   return fail(error.code, fmt::format("{} is damaged {}; copy it again from its origin, or save a new snapshot",

@@ -13,10 +13,19 @@ namespace {
 
 constexpr size_t kMaxRoleName = 256;
 
-std::string role_json(const auth::Tables& tables, const auth::Role& role) {
+// True if the role's permissions of etcd cover all KV entries.
+bool reads_all_entries(const AclCall& call, const auth::Role& role) {
+  const std::string root = call.options.kv_root.value_or(registry::Settings().kv_root);
+  const auth::Rights rights = auth::Rights::compile(role.grants, {}, false);
+  return role.name != auth::kRoot &&
+         rights.allows(auth::Resource::Key, auth::Verb::Read, auth::Names{root, auth::end_of_prefix(root)});
+}
+
+std::string role_json(const auth::Tables& tables, const auth::Role& role, bool marks_as_reader = false) {
   wire::JsonWriter out;
   out.open('{').field("ID", role.id).field("Name", role.name).field("Description", role.description);
   write_links(out, tables, role.links);
+  out.optional("ReadsAllEntries", marks_as_reader);
   return finish_record(out, role.created, role.modified);
 }
 
@@ -50,7 +59,8 @@ Result<Reply> list_roles(const AclCall& call) {
   out.open('[');
   for (const auth::Role& role : call.tables.roles) {
     if (only_of_etcd && !is_used_by_etcd(call.tables, role)) continue;
-    if (policy.empty() || std::ranges::count(role.links.policies, policy) > 0) out.raw(role_json(call.tables, role));
+    if (policy.empty() || std::ranges::count(role.links.policies, policy) > 0)
+      out.raw(role_json(call.tables, role, only_of_etcd && reads_all_entries(call, role)));
   }
   return json_reply(out.close(']').take());
 }

@@ -4,11 +4,13 @@
 #include <algorithm>
 #include <cstddef>
 #include <string>
+#include "foundation/base/printable.h"
 #include "foundation/http/consul_error.h"
 #include "foundation/wire/granted_token.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/import/consul_copy.h"
 #include "program/cli/import/consul_kinds.h"
+#include "program/cli/terminal.h"
 
 namespace witan::cli {
 
@@ -89,6 +91,19 @@ Result<> spare_roles_of_etcd(ConsulCopy& copy, ConsulRecords& stored) {
   return roles.check();
 }
 
+// Consul's entries become keys, which a role of etcd may cover. An earlier release marks no role.
+Result<> warn_of_readers_of_etcd(const ConsulCopy& copy) {
+  const wire::JsonDocument roles(TRY(get_from(copy.target, ConsulUrl("acl/roles").with("used-by-etcd"))));
+  for (const wire::Json role : roles.root().items()) {
+    if (!role["ReadsAllEntries"].flag()) continue;
+    print_error(fmt::format(
+        "witan: warning: the users of the role {} can read all imported entries through etcd's API: narrow the role "
+        "with `witan auth role`",
+        printable(role["Name"].text())));
+  }
+  return roles.check();
+}
+
 // Returns the number of records that only Witan has, without the token of the import and without the spared records.
 Result<size_t> prune_records(ConsulCopy& copy, const ConsulRecords& wanted, const ConsulRecords& stored) {
   size_t surplus = 0;
@@ -164,6 +179,7 @@ Result<> copy_kind(ConsulCopy& copy, const ConsulKind& kind) {
 
 Result<> copy_records(ConsulCopy& copy, bool with_acls) {
   if (with_acls) TRY(find_granted_records(copy));
+  if (with_acls) TRY(warn_of_readers_of_etcd(copy));
   for (const ConsulKind& kind : consul_kinds()) {
     if (with_acls || !kind.is_acl) TRY(copy_kind(copy, kind));
   }
