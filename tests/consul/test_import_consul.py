@@ -137,6 +137,13 @@ def test_import_names_the_roles_of_etcd_that_read_all_entries(new, stack, tmp_pa
     assert "the role auditor can read all imported entries" in said and said.count("warning") == 1
 
 
+def test_import_says_that_the_members_run_external_checks(new, stack, tmp_path):
+    old = start_server(stack, tmp_path, "old")
+    checks = [{"Name": "manual"}, {"Name": "probed", "Definition": {"TCP": old.consul_listen, "Interval": "1h"}}]
+    old.ask("PUT", "catalog/register", {"Node": "far", "Address": "127.0.0.1", "Checks": checks})
+    assert "will run the external checks with a definition (1)" in warnings_of_dry_run(old, new)
+
+
 def test_import_needs_the_context_of_an_administrator_and_names_the_end_of_open_access(new, stack, tmp_path):
     old = start_server(stack, tmp_path, "old", acl={})
     old.ask("PUT", "kv/app/colour", "blue")

@@ -149,12 +149,25 @@ Result<wire::Texts> write_records(ConsulCopy& copy, const ConsulKind& kind, cons
   return written;
 }
 
+void note_checks_that_run(const ConsulRecords& checks) {
+  const auto has_definition = [](const auto& check) {
+    return !meaning_of(wire::JsonDocument(check.second.write.body).root()["Check"]["Definition"]).empty();
+  };
+  if (const auto count = std::ranges::count_if(checks.by_id, has_definition); count > 0) {
+    print_error(fmt::format(
+        "witan: note: the members will run the external checks with a definition ({}), which Consul only stores: let "
+        "the members reach those services",
+        count));
+  }
+}
+
 // Deletions come first, because a new record may have the name of an old one.
 Result<> copy_kind(ConsulCopy& copy, const ConsulKind& kind) {
   copy.progress.show(kind.name);
   const ConsulRecords wanted = TRY(kind.read(copy.source));
   ConsulRecords stored = TRY(kind.read(copy.target));
   if (kind.name == "roles") TRY(spare_roles_of_etcd(copy, stored));
+  if (kind.name == "external checks") note_checks_that_run(wanted);
   std::ranges::copy(wanted.omitted, std::back_inserter(copy.not_carried));
   CopyCount count{.kind = kind.name, .found = wanted.by_id.size()};
   count.surplus = TRY(prune_records(copy, wanted, stored));
