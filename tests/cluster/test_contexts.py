@@ -2,13 +2,14 @@
 
 import json
 import re
+import shutil
 import subprocess
 
 import pytest
 
 import consul_server
 import harness
-from commands import witan
+from commands import run_witan, witan
 
 
 @pytest.fixture
@@ -119,6 +120,23 @@ def test_operators_context_follows_the_seeds_and_keeps_edits(at_home, tmp_path):
     assert now["endpoints"] == "https://proxy:443,https://e:12379,https://f:12379"
     assert (now["zookeeper"], now["consul"], now["timeout"]) == ("d:2181", "https://proxy:8500", "9s")
     assert 'kept zookeeper = "d:2181"' in now["said"] and "# ask Ann" in context.read_text()
+
+
+def test_older_cluster_file_removes_no_newer_authority(at_home, tmp_path):
+    at_home("init cluster.secret --seeds localhost")
+    context = tmp_path / "app.context"
+    shutil.copy(tmp_path / ".config/witan/localhost.context", context)
+    shutil.copy(tmp_path / "cluster.secret", tmp_path / "old.secret")
+    at_home("cluster rotate cluster.secret add")
+    at_home("cluster trust cluster.secret app.context")
+    both = context.read_text()
+    assert "from before a rotation" in at_home("cluster trust old.secret app.context", 1)
+    assert context.read_text() == both
+    assert "is removed" in run_witan("cluster", "trust", "old.secret", context, "--force", code=0).stderr
+    for step in ("switch", "drop"):
+        at_home(f"cluster rotate cluster.secret {step}")
+        assert run_witan("cluster", "trust", "cluster.secret", context, code=0).stderr == ""
+    assert "1 in the file" in at_home("context show app.context")
 
 
 def test_damaged_context_is_named_and_never_overwritten(at_home, tmp_path):

@@ -4,6 +4,7 @@
 #include <openssl/ssl.h>
 #include "foundation/base/check.h"
 #include "foundation/base/openssl_pointer.h"
+#include "foundation/base/x509.h"
 #include "foundation/os/certificate_chain.h"
 #include "foundation/os/java_names.h"
 #include "foundation/os/tls_rules.h"
@@ -84,6 +85,13 @@ CertificateFindings review_certificates(const CertificateFiles& files, const Mem
     if (!loaded) findings.refusals.push_back(loaded.error().message);
   }
   return findings;
+}
+
+Result<CertificateFacts> facts_of_certificate(const std::string& pem) {
+  const x509::Certificate certificate(x509::from_pem(pem, PEM_read_bio_X509));
+  if (certificate == nullptr) return fail(Code::Invalid, "the certificate is damaged");
+  return CertificateFacts{java_name_of(X509_get_subject_name(certificate.get())),
+                          x509::wall_time_of(X509_get0_notBefore(certificate.get()))};
 }
 
 }  // namespace witan::os

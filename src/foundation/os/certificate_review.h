@@ -3,6 +3,7 @@
 
 #include <string>
 #include <vector>
+#include "foundation/base/time.h"
 #include "foundation/os/certificate_files.h"
 
 namespace witan::os {
@@ -21,5 +22,13 @@ struct MemberEnds {
 
 // Blocks. Each finding names its file.
 CertificateFindings review_certificates(const CertificateFiles& files, const MemberEnds& ends = {});
+
+struct CertificateFacts {
+  std::string subject;  // such as "CN=root"
+  WallTime begin;
+};
+
+// Error: Invalid, unless the text is a certificate in PEM format.
+Result<CertificateFacts> facts_of_certificate(const std::string& pem);
 
 }  // namespace witan::os

@@ -1,6 +1,7 @@
 // `witan init` and `witan cluster`: the commands that make and change a cluster file.
 #include <algorithm>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -10,8 +11,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "foundation/base/printable.h"
 #include "foundation/base/shell_word.h"
 #include "foundation/base/text.h"
+#include "foundation/os/certificate_review.h"
 #include "foundation/os/cluster_key.h"
 #include "foundation/os/files/new_file.h"
 #include "foundation/os/files/replace_file.h"
@@ -27,6 +30,8 @@ namespace {
 
 using config::ClusterFile;
 
+constexpr std::string_view kAuthorityName = "Witan authority";
+
 std::string new_cluster_key() { return std::string(os::without_last_line_ends(os::make_cluster_key())); }
 
 // Each authority has a name of its own, because some clients try only the first one with the issuer's name.
@@ -35,7 +40,7 @@ Result<os::CertifiedKey> new_cluster_authority() {
   constexpr int64_t kTenYears_ms = kHour_ms * 24 * 3650;
   const int64_t now_ms = os::wall_time().ms;
   return os::make_certificate({.kind = os::CertificateRequest::Kind::Authority,
-                               .name = fmt::format("Witan authority {:016x}", os::random_seed()),
+                               .name = fmt::format("{} {:016x}", kAuthorityName, os::random_seed()),
                                .begin = {now_ms - kHour_ms},
                                .end = {now_ms + kTenYears_ms}},
                               nullptr);
@@ -238,6 +243,29 @@ Result<SetupReport> rotate_cluster(const os::Contexts& contexts, const Arguments
   return SetupReport{text, json.field("next", tasks).line()};
 }
 
+// A context lists the older authority first. So the authority that a rotation drops precedes the file's newest
+// authority, and each authority behind the newest one is from a later rotation, or was added by hand.
+// Error: Refused, for an authority of a later rotation.
+Result<> check_removed_authorities(const os::Context& context, const ClusterFile& file, bool is_forced) {
+  const std::span<const std::string> present = context.authorities();
+  const std::vector<std::string> trusted = file.trusted_certificates();
+  const auto newest = std::ranges::find(present, trusted.back());
+  const WallTime newest_begin = TRY(os::validity_of_authority(file.authorities.back())).begin;
+  for (const std::string& authority : std::span(newest, present.end())) {
+    if (std::ranges::count(trusted, authority) > 0) continue;
+    const Result<os::CertificateFacts> facts = os::facts_of_certificate(authority);
+    if (!facts) continue;
+    if (!is_forced && facts->subject.contains(kAuthorityName) && facts->begin >= newest_begin) {
+      return fail(Code::Refused, fmt::format("{} trusts a newer authority, so this file is from before a rotation: use "
+                                             "the current file, or add --force to remove that authority",
+                                             context.path));
+    }
+    print_error(fmt::format("witan: warning: the authority {} is removed from the context, because this file lacks it",
+                            printable(facts->subject)));
+  }
+  return {};
+}
+
 Result<SetupReport> trust_cluster(const os::Contexts& contexts, const Arguments& arguments) {
   const ClusterFile file = TRY(config::read_cluster_file(arguments.text("FILE")));
   const std::vector<std::string> trusted = file.trusted_certificates();
@@ -251,6 +279,7 @@ Result<SetupReport> trust_cluster(const os::Contexts& contexts, const Arguments&
                             "missed a whole change and needs --force",
                             context.path));
   }
+  TRY(check_removed_authorities(context, file, arguments.has("--force")));
   context.text.certificates.resize(context.text.keys.size());
   context.text.certificates.insert(context.text.certificates.end(), trusted.begin(), trusted.end());
   const std::string bytes = TRY(os::format_context(context.text));
@@ -317,7 +346,7 @@ linked datacenters need before the next one. `witan status` names the members th
         .help = "  witan cluster trust cluster.secret shop.context\n  witan cluster trust cluster.secret > ca.pem\n",
         .parameters = {kClusterFile,
                        {"CONTEXT", Kind::Name, "a name or a file"},
-                       {"--force", Kind::Switch, "also change a context that trusts none of them yet"}},
+                       {"--force", Kind::Switch, "also change a context that trusts none of them yet, or a newer one"}},
         .run = run_on_files<trust_cluster>,
         .rules = {{"--force", Subcommand::Rule::IdleWithout, "CONTEXT"}}},
        {.name = "context",
