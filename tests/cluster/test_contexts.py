@@ -139,6 +139,14 @@ def test_older_cluster_file_removes_no_newer_authority(at_home, tmp_path):
     assert "1 in the file" in at_home("context show app.context")
 
 
+def test_show_warns_of_a_damaged_certificate(at_home, tmp_path):
+    at_home("init cluster.secret --seeds localhost")
+    context = tmp_path / ".config/witan/localhost.context"
+    assert run_witan("context", "show", context, code=0).stderr == ""
+    context.write_text(context.read_text().replace("CERTIFICATE-----\nMII", "CERTIFICATE-----\nAAA"))
+    assert "warning" in run_witan("context", "show", context, code=0).stderr
+
+
 def test_damaged_context_is_named_and_never_overwritten(at_home, tmp_path):
     at_home("init cluster.secret --seeds localhost")
     context = tmp_path / ".config/witan/localhost.context"

@@ -1,7 +1,9 @@
 // `witan context`
 #include <algorithm>
+#include <filesystem>
 #include <string>
 #include <string_view>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -20,6 +22,22 @@
 namespace witan::cli {
 namespace {
 
+// Checks only a context that holds all its certificates, because files beside the context may come later.
+Result<> check_own_certificates(const os::Context& context) {
+  const os::CertificateFiles files = context.files();
+  const bool has_all_blocks =
+      files.authorities == context.path && (files.certificate.empty() || files.certificate == context.path);
+  if (has_all_blocks) TRY(os::TlsClient::load_for_grpc(files));
+  return {};
+}
+
+void warn_of_damaged_certificates(const os::Context& context) {
+  std::error_code ignored;
+  if (!std::filesystem::is_regular_file(context.path, ignored)) return;  // a pipe cannot be read again
+  if (const Result<> usable = check_own_certificates(context); !usable)
+    print_error("witan: warning: " + usable.error().message);
+}
+
 Result<os::CredentialText> context_of_flags(const os::Contexts& contexts, const Arguments& arguments) {
   os::CredentialText text;
   if (arguments.has("FILE")) {
@@ -27,10 +45,8 @@ Result<os::CredentialText> context_of_flags(const os::Contexts& contexts, const 
     text = source.text;
     // The copy is in another folder than the files that it names.
     const os::CertificateFiles files = source.files();
-    // A damaged certificate must not replace a context that works. Files beside the context may come later.
-    const bool has_all_blocks =
-        files.authorities == source.path && (files.certificate.empty() || files.certificate == source.path);
-    if (has_all_blocks) TRY(os::TlsClient::load_for_grpc(files));
+    // A damaged certificate must not replace a context that works.
+    TRY(check_own_certificates(source));
     for (const auto& [name, path] :
          {std::pair("cacert", files.authorities), {"cert", files.certificate}, {"key", files.key}}) {
       if (!text.get(name).empty()) text.fields[name] = path;
@@ -120,6 +136,7 @@ Result<SetupReport> show_context(const os::Contexts& contexts, const Arguments& 
   const bool lists_members = arguments.has("--members");
   if (lists_members && arguments.has("--jaas"))
     return fail(Code::Invalid, "a JAAS file has no addresses: use --members with --java");
+  warn_of_damaged_certificates(context);
   if (lists_members) context = TRY(with_member_lists(context));
   if (arguments.has("--env")) return export_variables(context);
   if (arguments.has("--java")) return export_java_properties(context, lists_members);
