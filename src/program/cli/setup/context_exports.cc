@@ -27,11 +27,13 @@ Result<ExportedSettings> variables_of_context(const os::Context& context) {
                           {"ETCDCTL_CERT", files.certificate},
                           {"ETCDCTL_KEY", files.key},
                           {"ETCDCTL_USER", context.login()},
+                          {"ETCDCTL_PASSWORD", ""},
                           {"CONSUL_HTTP_ADDR", consul.substr(0, consul.find(','))},
                           {"CONSUL_CACERT", files.authorities},
                           {"CONSUL_CLIENT_CERT", files.certificate},
                           {"CONSUL_CLIENT_KEY", files.key},
-                          {"CONSUL_HTTP_TOKEN", context.text.get("token")}};
+                          {"CONSUL_HTTP_TOKEN", context.text.get("token")},
+                          {"CONSUL_HTTP_TOKEN_FILE", ""}};
 }
 
 // Java would guess the type of a store from the end of its name, and does not know ".context".
