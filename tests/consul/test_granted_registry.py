@@ -4,6 +4,8 @@ import pytest
 from kazoo.exceptions import NoAuthError
 from kazoo.security import make_acl
 
+from recommended import CONSUL_PORT
+
 
 @pytest.fixture(scope="module")
 def api(recommended):
@@ -28,6 +30,19 @@ def test_denial_has_consuls_text_and_names_the_grant(api):
     assert denial.status == 403
     assert denial.text == (f"Permission denied: token with AccessorID '{accessor}' lacks permission 'service:write' "
                            'on "db". The token is from `witan grant api`.')
+
+
+def test_denial_says_that_a_certificate_is_revoked(recommended):
+    old = recommended.grant("old", "--write", "/consul/old/", "--certificate", "cluster.secret")
+    tls = old.tls()
+    tls.load_cert_chain(old.folder / "old.pem")
+    old.tls = lambda: tls
+    assert old.https(CONSUL_PORT, "PUT", "/v1/kv/old/a", "1").status == 200
+    assert "revoked" not in old.https(CONSUL_PORT, "PUT", "/v1/kv/other", "1").text
+    recommended.operator.witan("grant", "old", "--renew")
+    denial = old.https(CONSUL_PORT, "PUT", "/v1/kv/old/a", "1")
+    assert denial.status == 403 and denial.text.startswith("Permission denied")
+    assert "The certificate is revoked" in denial.text
 
 
 def test_right_on_another_spelling_does_not_reach_a_node(recommended):

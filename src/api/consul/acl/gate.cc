@@ -207,7 +207,12 @@ void Gate::name_grant(Error& denial, std::string_view subject) {
 // An agent's own (internal) requests have no rate limit, so that a busy token cannot make the agent's node fail.
 void Gate::finish_admission(Admission admission, Result<> verdict) {
   const Clearance& clearance = admission.request.clearance;
-  if (!verdict && discovery::is_denial(verdict.error())) name_grant(verdict.error(), clearance.subject);
+  if (!verdict && discovery::is_denial(verdict.error())) {
+    name_grant(verdict.error(), clearance.subject);
+    // Only a certificate leaves a revoked subject here, because subject_of() rejects a revoked token.
+    if (remote_ == nullptr && access_.judge().is_revoked(clearance.subject))
+      verdict.error().message += ". The certificate is revoked: get a new one with `witan grant`.";
+  }
   if (verdict && clearance.limited() && !admission.route.internal && !access_.admit(clearance.subject)) {
     verdict = fail(Code::Exhausted, "rate limit exceeded for this token; try again later");
   }
