@@ -122,6 +122,15 @@ def test_user_sees_only_its_own_applications_and_learns_what_is_left_out(recomme
     assert "Consul's locks are left out" in shop.execute("witan", "list", "locks", "/shop/").stderr
 
 
+def test_prefix_without_its_slash_lists_the_granted_folder(recommended):
+    app = recommended.grant("folder", "--write", "/folder/")
+    app.witan("config", "push", "/folder/limits", "-", stdin="1")
+    done = app.execute("witan", "list", "configurations", "/folder")
+    assert "/folder/limits" in done.stdout and "covers only /folder/" in done.stderr
+    app.witan("list", "locks", "/folder")
+    assert "name a prefix" in app.witan("list", "locks", "/fold", code=1)
+
+
 def test_list_without_a_server_is_an_error_and_not_empty():
     port = harness.Port()
     assert "cannot read the list" in witan("list", "locks", "--timeout", "200ms", endpoints=port.address, code=1)

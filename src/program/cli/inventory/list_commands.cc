@@ -15,6 +15,7 @@
 #include <absl/strings/str_join.h>
 #include <fmt/format.h>
 
+#include "client/connection/error_kind.h"
 #include "foundation/proto/etcd/rpc.pb.h"
 #include "foundation/wire/json.h"
 #include "program/cli/actions.h"
@@ -303,11 +304,26 @@ Of a lock, CLIENTS counts holders and waiters, and HOLDER is the lease or sessio
 `witan session end HOLDER` frees the lock.
 )";
 
-template <Result<Rows> (*Read)(const Client&, const std::string&)>
+using ReadRows = Result<Rows> (*)(const Client&, const std::string&);
+
+// The prefix /shop also selects /shopping, so a permission on /shop/ does not cover the prefix.
+int print_list(const Client& client, const ClientCommand& command, const std::string& prefix, ReadRows read) {
+  const Result<Rows> rows = read(client, prefix);
+  const bool is_denied = !rows && client::error_kind(rows.error()) == client::ErrorKind::PermissionDenied;
+  if (!is_denied || prefix.empty() || prefix.ends_with('/')) return print_rows(client, command, prefix, rows);
+  const std::string folder = prefix + '/';
+  const Result<Rows> in_folder = read(client, folder);
+  if (in_folder) {
+    print_error(fmt::format("witan: this list covers only {}, because you may not read all keys that begin with {}",
+                            one_line_of(folder), one_line_of(prefix)));
+  }
+  return print_rows(client, command, folder, in_folder);
+}
+
+template <ReadRows Read>
 Subcommand list_of(std::string_view name, std::string_view summary) {
   const auto run = [](const Client& client, const ClientCommand& command, const Arguments& arguments) {
-    const std::string prefix = arguments.text("PREFIX");
-    return print_rows(client, command, prefix, Read(client, prefix));
+    return print_list(client, command, arguments.text("PREFIX"), Read);
   };
   const Parameter prefix{.name = "PREFIX", .help = "the beginning of the keys to search (default: all keys)"};
   return {name, summary, kHelp, {prefix}, Subcommand::Program::None, run};
