@@ -33,6 +33,21 @@ void add_program(const MemberStatus& member, std::vector<std::string>& row) {
   }
 }
 
+// A member that serves has just reached its leader, even if this command cannot.
+std::string leader_text(const ClusterStatus& cluster) {
+  if (const MemberStatus* const leader = cluster.leader()) {
+    return fmt::format("leader {} in term {}, revision {}", printable(name_of(*leader)), leader->term,
+                       leader->revision);
+  }
+  for (const MemberStatus& member : cluster.members) {
+    if (!member.serves() || member.leader == kNoMember) continue;
+    const auto leader = std::ranges::find(cluster.members, member.leader, &MemberStatus::id);
+    if (leader == cluster.members.end() || leader->answers()) continue;
+    return fmt::format("leader {} according to {}", printable(name_of(*leader)), printable(name_of(member)));
+  }
+  return "no leader";
+}
+
 // The lines between the table and the verdict. The zones are no column, because scripts read the columns by position.
 std::string notes_on(const ClusterStatus& cluster) {
   std::map<std::string, std::vector<std::string>> zones;
@@ -71,13 +86,10 @@ std::string table(const std::vector<std::vector<std::string>>& rows, size_t gap)
 std::string text_of(const ClusterStatus& cluster) {
   std::string out;
   if (cluster.id != 0) {
-    const MemberStatus* const leader = cluster.leader();
     const auto count = std::ranges::count_if(
         cluster.members, [&](const MemberStatus& member) { return member.listed || cluster.voters() == 0; });
     out += fmt::format("cluster {:x}, {} {}, {}\n\n", cluster.id, count, count == 1 ? "member" : "members",
-                       leader == nullptr ? "no leader"
-                                         : fmt::format("leader {} in term {}, revision {}", printable(name_of(*leader)),
-                                                       leader->term, leader->revision));
+                       leader_text(cluster));
   }
   std::vector<std::vector<std::string>> rows = {{"MEMBER", "ADDRESS", "ROLE", "BEHIND", "SIZE", "IN USE", "QUOTA",
                                                  "CLOCK", "VERSION", "WITAN", "COMMIT", "LEVEL"}};

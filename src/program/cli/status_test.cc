@@ -58,6 +58,14 @@ TEST(StatusTest, EachProblemIsReportedOnceWithTheMembersName) {
                                           R"("error":"connection refused"})"));
 }
 
+TEST(StatusTest, LeaderThatOnlyTheMembersReachIsNamed) {
+  ClusterStatus cluster = three();
+  cluster.members[1] = {.id = MemberId(2), .name = "n2", .address = "h:2", .error = "connection refused"};
+  EXPECT_THAT(text_of(cluster), HasSubstr("3 members, leader n2 according to n1\n"));
+  for (size_t i : {0, 2}) cluster.members[i].refusal = "no answer within 2 s";
+  EXPECT_THAT(text_of(cluster), HasSubstr("3 members, no leader\n"));
+}
+
 TEST(StatusTest, ExitCodesTellADegradedClusterFromOneThatDoesNotServe) {
   ClusterStatus cluster = three();
   EXPECT_EQ(verdict_of(cluster), Verdict::Healthy);
