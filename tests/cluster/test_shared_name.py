@@ -78,6 +78,12 @@ def test_members_publish_addresses_that_outlast_a_move(recommended_three, app):
     assert [line.rsplit(":", 1)[1] for line in servers] == ["participant"] * 3
 
 
+def test_status_lists_each_member_with_its_own_address(recommended_three):
+    members = json.loads(recommended_three.operator.witan("status", "--json"))["members"]
+    assert {one["name"]: one["address"] for one in members} == {
+        one.name: f"{one.address}:2379" for one in recommended_three.members}
+
+
 def test_granted_service_registers_a_reachable_address_without_further_flags(recommended_three, app):
     program = app.spawn("witan register web --port 8080 --no-wait --drain 0s -- sleep 600", "web.log")
     (instance,) = eventually(lambda: recommended_three.operator.consul("GET", "/v1/catalog/service/web").json, 30)

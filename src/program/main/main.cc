@@ -11,6 +11,7 @@
 
 #include <fmt/format.h>
 
+#include "foundation/env/shared_name.h"
 #include "foundation/env/tls_rejection.h"
 #include "foundation/os/cluster_key.h"
 #include "foundation/os/disk.h"
@@ -106,6 +107,15 @@ int print_refusal(const ShowStatus& options, const Error& error) {
   return exit_code;
 }
 
+// A name of several machines does not identify the member that has answered there.
+void replace_shared_names(cli::ClusterStatus& cluster, const std::vector<env::Address>& endpoints) {
+  for (cli::MemberStatus& member : cluster.members) {
+    const auto name = std::ranges::find(endpoints, member.address, &env::Address::text);
+    if (!member.answers() || name == endpoints.end() || !env::may_name_several(*name)) continue;
+    if (os::addresses_of_host(name->host).size() > 1) member.address = member.remote;
+  }
+}
+
 int show_status(const ShowStatus& options) {
   const Result<os::TlsClient> tls = os::TlsClient::load_for_grpc(options.certificates);
   if (!tls) return print_failure(tls.error());
@@ -115,6 +125,7 @@ int show_status(const ShowStatus& options) {
   if (!token) return print_refusal(options, token.error());
   cli::ClusterStatus cluster = cli::query_cluster(options.endpoints, *tls, *token, times);
   for (cli::MemberStatus& member : cluster.members) member.fails_tls = env::is_tls_rejection(member.error);
+  replace_shared_names(cluster, options.endpoints);
   // A cluster that refuses this caller may serve all others, so the text has no verdict.
   const auto refusing =
       std::ranges::find_if(cluster.members, [](const auto& one) { return one.refuses_caller || one.fails_tls; });
