@@ -122,6 +122,7 @@ def test_end_sessions_refuses_all_owners_and_then_frees_their_locks(member, tmp_
 
     end_sessions("200ms")
     put(member, "/new")
+    assert "ends all leases and sessions: writes are held for up to 1 s" in member.log_tail(lines=200)
     with client.Client(member.endpoint) as etcd:
         assert not etcd.get(b"/locks/etcd").kvs and not etcd.get(b"/locks/znode").kvs
     assert member.get("/v1/session/list").json == []

@@ -1,6 +1,7 @@
 #include "core/node/state/restore_steps.h"
 
 #include <algorithm>
+#include <chrono>
 #include <optional>
 #include <string_view>
 
@@ -19,7 +20,8 @@ void RestoreSteps::leader_known(const store::Store& store) {
   if (first_leader_) return;
   first_leader_ = loop_.now();
   if (const std::optional<Duration> left = hold_left(store)) {
-    logger_.info("the cluster was restored with --end-sessions: writes are held for up to {} s", *left / seconds(1));
+    logger_.info("the restore ends all leases and sessions: writes are held for up to {} s",
+                 std::chrono::ceil<std::chrono::seconds>(*left).count());
   }
 }
 
