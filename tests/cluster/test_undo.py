@@ -13,7 +13,7 @@ import access
 import client
 import consul_server
 import harness
-from commands import witan
+from commands import run_witan, witan
 from console_calls import ask, b64
 from placements import Placement, epochs
 from task_queues import Queue
@@ -49,6 +49,19 @@ def kazoo(server, user):
     finally:
         zk.stop()
         zk.close()
+
+
+def test_history_selects_a_single_key_and_notes_an_empty_result(member, tmp_path):
+    run = runner(member)
+    for key in ("/single", "/single2"):
+        run("put", key, "1")
+    run("backup", tmp_path / "backup")
+    for source in (("--endpoints", member.endpoint), ("--from", tmp_path / "backup")):
+        found = run_witan("history", "/single", "--single", *source, code=0)
+        assert [line.split("\t")[3] for line in found.stdout.splitlines()] == ["/single"]
+        assert "no change" not in found.stderr
+        empty = run_witan("history", "/misspelt", *source, code=0)
+        assert empty.stdout == "" and "no change was found for the prefix '/misspelt'" in empty.stderr
 
 
 def test_history_and_reads_of_the_past(recommended):

@@ -33,9 +33,36 @@ std::string history_line(const undo::Change& change, bool json) {
   return out.optional("truncated", is_cut).optional("leased", change.leased).close('}').take() + '\n';
 }
 
+// Selects and formats the changes below the prefix.
+class HistoryLines {
+ public:
+  HistoryLines(const Arguments& arguments, bool json)
+      : prefix_(arguments.text("PREFIX")), is_single_(arguments.has("--single")), json_(json) {}
+
+  // Returns an empty text for a change that is not selected.
+  std::string line_of(const undo::Change& change) {
+    if (is_single_ && change.key != prefix_) return {};
+    is_empty_ = false;
+    return history_line(change, json_);
+  }
+
+  void note_if_empty() const {
+    if (!is_empty_) return;
+    print_error(
+        fmt::format("witan: no change was found for the {} '{}'", is_single_ ? "key" : "prefix", one_line_of(prefix_)));
+  }
+
+ private:
+  std::string prefix_;
+  bool is_single_;
+  bool json_;
+  bool is_empty_ = true;
+};
+
 constexpr std::string_view kHistoryTask = "read the history";
 
-int print_history_of_cluster(const Client& client, const ClientCommand& command, const HistoryQuery& query) {
+int print_history_of_cluster(const Client& client, const ClientCommand& command, const HistoryQuery& query,
+                             HistoryLines& history) {
   const Result<undo::Location> start = locate_in_cluster(client, query.since);
   if (!start) return fail_reading(command, kHistoryTask, start.error());
   const Result<undo::Location> end = query.to.is_empty() ? start : locate_in_cluster(client, query.to);
@@ -49,21 +76,21 @@ int print_history_of_cluster(const Client& client, const ClientCommand& command,
     auto page = call_history<undo::ChangesPage>(client, "Changes", *request);
     if (!page) return fail_reading(command, kHistoryTask, page.error());
     std::string lines;
-    for (const undo::Change& change : page->changes) lines += history_line(change, command.json);
+    for (const undo::Change& change : page->changes) lines += history.line_of(change);
     if (const int code = print_now(lines); code != kDone) return code;
     request = std::move(page->next);
   }
   return kDone;
 }
 
-int print_history_of_backup(const BackupFlags& flags, const HistoryQuery& query, bool json) {
+int print_history_of_backup(const BackupFlags& flags, const HistoryQuery& query, HistoryLines& history) {
   const Result<FoundChanges> found = read_changes_of_backup(flags, query);
   if (!found) return fail_without_advice(kHistoryTask, found.error());
   if (query.since.is_empty() && found->after.value > 1) {
     print_error(
         fmt::format("witan: the backup lacks the changes of revision {}, so the list begins after it", found->after));
   }
-  for (const undo::Change& change : found->changes) print_output(history_line(change, json));
+  for (const undo::Change& change : found->changes) print_output(history.line_of(change));
   return print_now("");  // reports an error of any line
 }
 
@@ -80,8 +107,11 @@ Result<HistoryQuery> history_query_of(const Arguments& arguments) {
 int run_history(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const Result<HistoryQuery> query = history_query_of(arguments);
   if (!query) return fail_usage(query.error().message);
-  if (arguments.has("--from")) return print_history_of_backup(BackupFlags::of(arguments), *query, command.json);
-  return print_history_of_cluster(client, command, *query);
+  HistoryLines history(arguments, command.json);
+  const int code = arguments.has("--from") ? print_history_of_backup(BackupFlags::of(arguments), *query, history)
+                                           : print_history_of_cluster(client, command, *query, history);
+  if (code == kDone) history.note_if_empty();
+  return code;
 }
 
 constexpr std::string_view kKeyHistoryHelp = R"(Examples:
@@ -106,7 +136,8 @@ CommandFamily history_command() {
       {"--to", Kind::Name, "only the changes up to this moment", kMomentHelp},
       {"--from", Kind::Name, kFromFlagHelp, "BACKUP"},
       {"--key-file", Kind::Name, kKeyFileHelp, "FILE"},
-      {"--history", Kind::Name, kHistoryFlagHelp, "ID"}};
+      {"--history", Kind::Name, kHistoryFlagHelp, "ID"},
+      {"--single", Kind::Switch, "only the key that equals PREFIX"}};
   return {"history",
           kSummary,
           {{"",
