@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import shlex
 import subprocess
 import threading
 
@@ -62,6 +63,19 @@ def test_history_selects_a_single_key_and_notes_an_empty_result(member, tmp_path
         assert "no change" not in found.stderr
         empty = run_witan("history", "/misspelt", *source, code=0)
         assert empty.stdout == "" and "no change was found for the prefix '/misspelt'" in empty.stderr
+
+
+def test_way_back_names_the_cluster(member, tmp_path):
+    def run(*words):
+        return witan(*words, env={"HOME": str(tmp_path)})
+
+    run("context", "add", "other", "--endpoints", member.endpoint)
+    for flags in (("--context", "other"), ("--endpoints", member.endpoint)):
+        before = json.loads(run("put", "/way", "old", "--json", *flags))["revision"]
+        run("put", "/way", "new", *flags)
+        hint = run("undo", "/way", "--to", before, "--yes", *flags).split("to take it back: witan ")[1]
+        run(*shlex.split(hint), "--yes")
+        assert run("get", "/way", *flags) == "new"
 
 
 def test_history_and_reads_of_the_past(recommended):

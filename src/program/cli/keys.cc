@@ -21,6 +21,7 @@
 #include "program/cli/key_text.h"
 #include "program/cli/recovery/backup_queries.h"
 #include "program/cli/recovery/moment.h"
+#include "program/cli/recovery/undo_hint.h"
 #include "program/cli/terminal.h"
 
 namespace witan::cli {
@@ -152,8 +153,7 @@ int act(const Client& client, const ClientCommand& command, const Delete& option
         wire::JsonObject().field("deleted", count > 0).field("count", count).field("revision", revision).line());
   std::string text = options.prefix ? fmt::format("deleted {}\n", counted(count, "key")) : "deleted\n";
   if (count > 0 && ::isatty(STDOUT_FILENO) == 1) {
-    text += fmt::format("to take it back: witan undo {}{} --to {}\n", shell_word(options.key),
-                        options.prefix ? "" : " --single", revision - 1);
+    text += line_of(UndoHint{options.key, !options.prefix, revision - 1}, command.connection);
   }
   return print_now(text);
 }

@@ -35,6 +35,7 @@
 #include "program/cli/recovery/archive_reading.h"
 #include "program/cli/recovery/backup_source.h"
 #include "program/cli/recovery/moment.h"
+#include "program/cli/recovery/undo_hint.h"
 #include "program/cli/terminal.h"
 #include "services/undo/changes.h"
 #include "services/undo/forecast.h"
@@ -355,8 +356,7 @@ int apply_undo(const ClientCommand& command, const Arguments& arguments, UndoRun
     return kError;
   }
   const std::string way_back =
-      fmt::format("to take it back: witan undo {}{}{} --to {}\n", shell_word(request.prefix),
-                  request.keys.empty() ? "" : " --single", request.prefix.empty() ? " --everything" : "", request.seen);
+      line_of(UndoHint{request.prefix, !request.keys.empty(), request.seen.value}, command.connection);
   const int printed = print_now(command.json ? tally.json(request, run.is_foreign()) : tally.text("done") + way_back);
   return tally.is_incomplete() ? kUnreadable : printed;
 }
