@@ -91,11 +91,12 @@ def test_losses_are_listed_and_files_of_zookeeper_are_not_replaced(make_zookeepe
     (member,) = make_zookeeper(kind="witan")
     with client.Client(member.endpoint) as etcd:
         etcd.put(b"plain", b"1")
+        etcd.put(b"second", b"1")
         etcd.put(b"/leased", b"1", lease=etcd.call("LeaseGrant", TTL=600).ID)
         etcd.put(b"/large", bytes(1_200_000))
     witan("backup", tmp_path / "backup", endpoints=member.endpoint)
     notes = "".join(export(tmp_path / "out", "--backup", tmp_path / "backup")["notes"])
-    assert all(words in notes for words in ("such as plain", "such as /leased", "-Djute.maxbuffer=120"))
+    assert all(words in notes for words in ("such as plain, second", "such as /leased", "-Djute.maxbuffer=120"))
     assert "move that folder away" in witan("export", "zookeeper", tmp_path / "out", endpoints=member.endpoint, code=1)
 
 

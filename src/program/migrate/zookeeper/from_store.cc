@@ -23,18 +23,20 @@ namespace witan::migrate::zookeeper {
 namespace {
 
 constexpr size_t kDefaultJuteBuffer = 0xfffff;
+constexpr size_t kNamedLosses = 100;
 
 // The keys that share one note.
 struct NotedKeys {
+  size_t max_named = 1;
   size_t count = 0;
-  std::string first;
+  std::string names{};  // of the first keys
 
   void add(std::string_view key) {
-    if (count == 0) first = key.substr(0, 200);
+    if (count < max_named) names += (count == 0 ? "" : ", ") + printable(key.substr(0, 200));
     ++count;
   }
   void report(std::vector<std::string>& notes, std::string_view text) const {
-    if (count > 0) notes.push_back(fmt::format("{} ({}, such as {})", text, count, printable(first)));
+    if (count > 0) notes.push_back(fmt::format("{} ({}, such as {})", text, count, names));
   }
 };
 
@@ -156,7 +158,7 @@ class StoreWalk {
 
   void add_notes() {
     std::vector<std::string>& notes = tree_.report.notes;
-    NotedKeys no_paths;
+    NotedKeys no_paths{.max_named = kNamedLosses};
     for (const std::string_view key : past_.keys({}, SIZE_MAX)) {
       if (!store::is_znode(key) && store_.get(key)) no_paths.add(key);
     }
@@ -177,7 +179,7 @@ class StoreWalk {
   const store::Past past_;
   Imported tree_;
   std::map<std::string, uint32_t> acl_indexes_;  // into tree_.acls
-  NotedKeys leased_;
+  NotedKeys leased_{.max_named = kNamedLosses};
   NotedKeys leased_parents_;
   NotedKeys secret_sessions_;
   NotedKeys with_ttl_;
