@@ -115,6 +115,15 @@ def test_a_command_names_the_limits_and_policies_that_it_removes(recommended):
     assert "these ServiceIdentities" in operator.run(f"witan consul acl token update -id {token} -description x")
 
 
+def test_a_granted_right_names_the_right_that_it_replaces(recommended):
+    def grant(right, key="/r/"):
+        return recommended.operator.run(f"witan auth role grant replaced {right} {key} --prefix")
+
+    assert "warning" not in grant("write") + grant("write") + grant("read", "/r/a/") + grant("readwrite")
+    assert "right to write these keys is removed" in grant("read")
+    assert "right to read these keys is removed" in grant("write")
+
+
 def test_a_renewal_onto_a_full_disk_keeps_the_old_credentials(recommended, app):
     recommended.operator.run("trap '' XFSZ; ulimit -f 0; witan grant app --renew", code=1)
     app.witan("get", "--prefix", "/half/")

@@ -6,6 +6,7 @@
 #include "foundation/wire/json_object.h"
 #include "program/cli/access/auth_actions.h"
 #include "program/cli/key_text.h"
+#include "program/cli/terminal.h"
 
 namespace witan::cli {
 namespace {
@@ -45,6 +46,16 @@ void add_key_grant(AuthReport& report, const std::string& role, const KeyGrant& 
   report.json += json.line();
 }
 
+// As in etcd, a right replaces the right on the same range.
+void warn_of_removed_right(const std::vector<KeyGrant>& before, const KeyGrant& right) {
+  if (right.kind == KeyGrant::Kind::ReadWrite) return;
+  for (const KeyGrant& old : before) {
+    if (old.key != right.key || old.end != right.end || old.kind == right.kind) continue;
+    print_error(fmt::format("witan: warning: the earlier right to {} these keys is removed; `readwrite` gives both",
+                            right.kind == KeyGrant::Kind::Read ? "write" : "read"));
+  }
+}
+
 }  // namespace
 
 // The role root need not exist in the tables.
@@ -80,7 +91,10 @@ Result<AuthReport> auth_delete_role(const AuthCalls& calls, const Arguments& arg
 Result<AuthReport> auth_grant_right(const AuthCalls& calls, const Arguments& arguments) {
   const std::string role = arguments.text("ROLE");
   const KeyGrant right = TRY(read_key_grant(arguments));
+  const Result<std::vector<KeyGrant>> before = calls.rights_of(role);
+  if (!before && before.error().code == Code::Unavailable) return before.error();
   const Result<> granted = calls.grant(role, right);
+  if (granted && before) warn_of_removed_right(*before, right);
   if (granted) return auth_change_report("role", role, "right granted");
   if (client::error_kind(granted.error()) != client::ErrorKind::RoleNotFound) return granted.error();
   const auto added = calls.add_role(role);
