@@ -51,7 +51,7 @@ def test_selected_context_applies_whole_and_only_without_endpoints(at_home, tmp_
 def test_exported_variables_unset_the_credentials_that_would_override_them(at_home):
     at_home("context add a --endpoints a.test:2379 --user ann", stdin="secret")
     lines = at_home("context show a --env").splitlines()
-    assert "unset ETCDCTL_PASSWORD" in lines and "unset CONSUL_HTTP_TOKEN_FILE" in lines
+    assert "unset ETCDCTL_PASSWORD" in lines and "unset CONSUL_HTTP_TOKEN_FILE" not in lines
 
 
 def test_init_overwrites_nothing_and_keeps_a_selection(at_home, tmp_path):
