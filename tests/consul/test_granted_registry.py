@@ -30,6 +30,17 @@ def test_denial_has_consuls_text_and_names_the_grant(api):
     assert denial.status == 403
     assert denial.text == (f"Permission denied: token with AccessorID '{accessor}' lacks permission 'service:write' "
                            'on "db". The token is from `witan grant api`.')
+    in_transaction = api.consul("PUT", "/v1/txn", [{"KV": {"Verb": "set", "Key": "other", "Value": ""}}])
+    assert "The token is from `witan grant api`." in in_transaction.text
+
+
+def test_denial_by_an_agent_names_the_grant(recommended, api):
+    node = recommended.grant("node1", "--agent")
+    node.start("witan agent")
+    token, url = api.field("token"), "127.0.0.1:8500/v1/agent/service/register"
+    register = f"""curl --silent -X PUT -H 'X-Consul-Token: {token}' -d '{{"Name": "db"}}' {url}"""
+    node.retry(f"{register} | grep 'The token is from .witan grant api'")
+    node.stop()
 
 
 def test_denial_says_that_a_certificate_is_revoked(recommended):

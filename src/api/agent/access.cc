@@ -43,7 +43,7 @@ struct FetchedRights {
   int64_t expires_at_ms = 0;
 };
 
-// Parses {"rights": BASE64, "subject": TEXT, "expires_at_ms": NUMBER}. Returns nothing for a failed fetch.
+// Parses {"rights": BASE64, "subject": TEXT, "grant": TEXT, "expires_at_ms": NUMBER}. A failed fetch gives nothing.
 // A lagging member may not know yet that access control is on, and omits "rights". That answer counts as a failure too,
 // because only the answer to a report may switch access control off.
 std::optional<FetchedRights> parse_rights(const Result<wire::Http1Answer>& answer) {
@@ -56,7 +56,7 @@ std::optional<FetchedRights> parse_rights(const Result<wire::Http1Answer>& answe
   FetchedRights fetched{.expires_at_ms = static_cast<int64_t>(in["expires_at_ms"].number<uint64_t>())};
   if (rights) {
     fetched.clearance =
-        discovery::Clearance{std::make_shared<const auth::Rights>(std::move(*rights)), in["subject"].text()};
+        discovery::Clearance{std::make_shared<const auth::Rights>(std::move(*rights)), in["subject"].text(), in["grant"].text()};
   }
   if (!document.check()) return std::nullopt;
   return fetched;

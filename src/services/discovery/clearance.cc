@@ -21,7 +21,9 @@ bool znode_allows(const View::Acls& acls, std::string_view key, const Clearance&
   return found == acls.end() || store::allows(found->second, {&principal, principal.empty() ? 0U : 1U}, permission);
 }
 
-Error denial_of(std::string_view subject, const auth::Need& need) {
+// The text is Consul's. Only a token of `witan grant` gets a further sentence.
+Error denial_of(const Clearance& caller, const auth::Need& need) {
+  const std::string_view subject = caller.subject;
   constexpr std::array<std::string_view, auth::kResources> kResources = {
       "key", "key", "service", "node", "session", "event", "agent", "operator", "acl", "query", "intention"};
   constexpr std::array<std::string_view, 3> kVerbs = {"read", "list", "write"};
@@ -34,6 +36,7 @@ Error denial_of(std::string_view subject, const auth::Need& need) {
     return {Code::Refused, fmt::format("{}: user {} {}", kDenied, json_string(user), right)};
   }
   if (!subject.empty()) {
+    if (!caller.grant.empty()) right += fmt::format(". The token is from `{}`.", caller.grant);
     return {Code::Refused,
             fmt::format("{}: token with AccessorID '{}' {}", kDenied, auth::accessor_of(subject), right)};
   }
@@ -76,14 +79,14 @@ Result<> Clearance::check(const auth::Need& need, const View& view) const {
   if (!limited()) return {};
   if (need.resource == Resource::Service && need.verb == auth::Verb::Write) {
     const auth::Need lowered = need_in_lower_case(*rights, need);
-    if (!lowered.is_met_by(*rights)) return denial_of(subject, lowered);
+    if (!lowered.is_met_by(*rights)) return denial_of(*this, lowered);
   }
   const uint32_t permission = need.verb == auth::Verb::Write ? store::perm::kWrite : store::perm::kRead;
   const bool is_entry = need.resource == Resource::Entry;
   if (need.is_met_by(*rights) && (!is_entry || znode_allows(view.acls(), need.root + need.name, *this, permission))) {
     return {};
   }
-  return denial_of(subject, need);
+  return denial_of(*this, need);
 }
 
 bool EntryFilter::shows(std::string_view key) const {

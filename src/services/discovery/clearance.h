@@ -46,6 +46,7 @@ struct Clearance {
 
   auth::RightsPtr rights;
   std::string subject;  // core/auth/judge.h
+  std::string grant{};  // the command that has made the caller's token, such as "witan grant api"; denials name it
 };
 
 // Selects the KV entries of one revision that a caller may read. Later changes of the view do not affect the filter.

@@ -85,7 +85,9 @@ Result<Clearance> Gate::identify(const Credentials& credentials) {
   if (remote_ != nullptr) return remote_->last_known(token_of(credentials));
   if (awaits_enabling() && credentials.subject != auth::kMemberSubject) return not_enabled_yet();
   std::string subject = TRY(subject_of(credentials));
-  return Clearance{access_.standing(subject).rights, std::move(subject)};
+  const auth::Token* const token = access_.judge().tables().token(auth::accessor_of(subject));
+  const bool is_granted = token != nullptr && token->description.starts_with(wire::kGrantDescription);
+  return Clearance{access_.standing(subject).rights, std::move(subject), is_granted ? token->description : ""};
 }
 
 Clearance Gate::dns_clearance() {
@@ -197,22 +199,13 @@ void Gate::sync_and_authorize(Admission admission, bool needs_leader) {
   }));
 }
 
-void Gate::name_grant(Error& denial, std::string_view subject) {
-  if (remote_ != nullptr) return;
-  const auth::Token* const token = access_.judge().tables().token(auth::accessor_of(subject));
-  if (token != nullptr && token->description.starts_with(wire::kGrantDescription))
-    denial.message += fmt::format(". The token is from `{}`.", token->description);
-}
-
 // An agent's own (internal) requests have no rate limit, so that a busy token cannot make the agent's node fail.
 void Gate::finish_admission(Admission admission, Result<> verdict) {
   const Clearance& clearance = admission.request.clearance;
-  if (!verdict && discovery::is_denial(verdict.error())) {
-    name_grant(verdict.error(), clearance.subject);
-    // Only a certificate leaves a revoked subject here, because subject_of() rejects a revoked token.
-    if (remote_ == nullptr && access_.judge().is_revoked(clearance.subject))
-      verdict.error().message += ". The certificate is revoked: get a new one with `witan grant`.";
-  }
+  // Only a certificate leaves a revoked subject here, because subject_of() rejects a revoked token.
+  const bool is_denied = !verdict && discovery::is_denial(verdict.error());
+  if (is_denied && remote_ == nullptr && access_.judge().is_revoked(clearance.subject))
+    verdict.error().message += ". The certificate is revoked: get a new one with `witan grant`.";
   if (verdict && clearance.limited() && !admission.route.internal && !access_.admit(clearance.subject)) {
     verdict = fail(Code::Exhausted, "rate limit exceeded for this token; try again later");
   }

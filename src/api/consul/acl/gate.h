@@ -90,8 +90,6 @@ class Gate {
   Result<> authorize(const Route& route, Request& request);
   // Catches up with the leader first. After a failed sync, uses the old tables unless `needs_leader`.
   void sync_and_authorize(Admission admission, bool needs_leader);
-  // Appends the name of the grant to the denial of a token of `witan grant`. Other denials keep Consul's exact text.
-  void name_grant(Error& denial, std::string_view subject);
   // Applies the rate limit, and calls `done`.
   void finish_admission(Admission admission, Result<> verdict);
 

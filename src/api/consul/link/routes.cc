@@ -360,6 +360,7 @@ void agent_rights(const Request& request, Context& context, Respond respond) {
   out.open('{');
   if (clearance.enforced()) {
     out.field("subject", clearance.subject).field("rights", absl::Base64Escape(clearance.rights->encode()));
+    out.optional("grant", clearance.grant);
     const auth::Token* const token = context.gate.access().judge().tables().token(auth::accessor_of(clearance.subject));
     if (token != nullptr) out.optional("expires_at_ms", token->expires_at_ms);
   }
