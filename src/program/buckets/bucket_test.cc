@@ -204,6 +204,11 @@ TEST(BucketSettings, AddressesFollowTheEndpointAndTheName) {
             (Fields{{"s3.x", "2"}, {"y", "p#=q"}}));
 }
 
+TEST(BucketSettings, QuotesAroundAValueAreRemoved) {
+  EXPECT_EQ(parse_section("[a]\nw = \"\"\nx = \"1\" # c\ny='2'\nz = \"3'", "a"),
+            (Fields{{"x", "1"}, {"y", "2"}, {"z", "\"3'"}}));
+}
+
 TEST(BucketSettings, SpellingsOfOtherToolsAreRead) {
   EXPECT_EQ(parse_section("[profile  \"a b\"]\nregion: x\nu = h://i\n[profile 'a b']\nk: v=\n[profile a]\nz=1",
                           "profile a b"),

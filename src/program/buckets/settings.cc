@@ -29,12 +29,15 @@ Result<std::string> read_settings_file(const Settings& settings, const std::stri
   return text;
 }
 
+std::string_view unquoted(std::string_view text) {
+  const bool is_quoted = text.size() >= 2 && text.front() == text.back() && (text.back() == '"' || text.back() == '\'');
+  return is_quoted ? text.substr(1, text.size() - 2) : text;
+}
+
 // Turns the title `profile  "a b"` into `profile a b`.
 std::string unquoted_title(std::string_view title) {
   const size_t blank = std::min(title.find_first_of(" \t"), title.size());
-  std::string_view name = trimmed(title.substr(blank));
-  const bool is_quoted = name.size() >= 2 && name.front() == name.back() && (name.back() == '"' || name.back() == '\'');
-  if (is_quoted) name = name.substr(1, name.size() - 2);
+  const std::string_view name = unquoted(trimmed(title.substr(blank)));
   return name.empty() ? std::string(title) : fmt::format("{} {}", title.substr(0, blank), name);
 }
 
@@ -85,7 +88,7 @@ Fields parse_section(std::string_view text, std::string_view section) {
     const size_t equals = line.find_first_of("=:");
     if (!is_inside || equals == std::string_view::npos) continue;
     const std::string name = absl::AsciiStrToLower(std::string(trimmed(line.substr(0, equals))));
-    const std::string_view value = trimmed(line.substr(equals + 1));
+    const std::string_view value = unquoted(trimmed(line.substr(equals + 1)));
     if (!value.empty()) {
       fields[parent + name] = value;
     } else if (parent.empty()) {
