@@ -265,9 +265,6 @@ Parsed<Interfaces> run_template_source(const TemplateWords& source, Interfaces a
 }
 
 Parsed<std::string> run_pipeline(std::string_view text, const Interfaces& interfaces) {
-  // Go's trim markers, as in "{{- ... -}}", are accepted and ignored.
-  if (text.starts_with("- ")) text.remove_prefix(1);
-  if (text.ends_with(" -")) text.remove_suffix(1);
   std::vector<TemplateWords> steps = TRY(split_pipeline(text));
   expand_abbreviation(steps);
   Interfaces chosen = TRY(run_template_source(steps[0], interfaces));
@@ -285,6 +282,23 @@ Parsed<std::string> run_pipeline(std::string_view text, const Interfaces& interf
   return out;
 }
 
+// Go's trim markers, as in "{{- ... -}}", remove the white space on their side. White space between two addresses
+// stays, because released versions accept such a list.
+constexpr std::string_view kWhiteSpace = " \t\r\n";
+
+std::string_view trimmed_before_template(std::string_view text) {
+  const std::string_view rest = text.substr(0, text.find_last_not_of(kWhiteSpace) + 1);
+  const bool ends_with_address =
+      !rest.empty() && (absl::ascii_isalnum(rest.back()) || rest.ends_with(']') || rest.ends_with("::"));
+  return ends_with_address ? text : rest;
+}
+
+std::string_view trimmed_after_template(std::string_view text) {
+  const std::string_view rest = text.substr(std::min(text.find_first_not_of(kWhiteSpace), text.size()));
+  const bool starts_with_address = !rest.empty() && (!rest.starts_with(':') || rest.starts_with("::"));
+  return starts_with_address ? text : rest;
+}
+
 }  // namespace
 
 Parsed<std::string> expand_addresses(std::string_view text, const Interfaces& interfaces) {
@@ -295,8 +309,17 @@ Parsed<std::string> expand_addresses(std::string_view text, const Interfaces& in
     const size_t end = text.find("}}", begin + 2);
     if (end == std::string_view::npos) return std::unexpected("'}}' is missing");
     out += text.substr(0, begin);
-    out += TRY(run_pipeline(text.substr(begin + 2, end - begin - 2), interfaces));
+    std::string_view pipeline = text.substr(begin + 2, end - begin - 2);
     text.remove_prefix(end + 2);
+    if (pipeline.starts_with("- ")) {
+      pipeline.remove_prefix(1);
+      out.resize(trimmed_before_template(out).size());
+    }
+    if (pipeline.ends_with(" -")) {
+      pipeline.remove_suffix(1);
+      text = trimmed_after_template(text);
+    }
+    out += TRY(run_pipeline(pipeline, interfaces));
   }
   return out.append(text);
 }

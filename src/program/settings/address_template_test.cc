@@ -50,6 +50,13 @@ TEST(AddressTemplate, StepsSelectAndOrder) {
   EXPECT_EQ(expand_addresses("a {{GetPublicIP}}:1 {{GetPrivateIP}}", test_interfaces()), "a 8.8.8.8:1 10.0.0.2");
 }
 
+TEST(AddressTemplate, TrimMarkersRemoveTheWhiteSpaceOnTheirSide) {
+  EXPECT_EQ(expand_addresses(" \n{{- GetPublicIP -}}\t :1", test_interfaces()), "8.8.8.8:1");
+  EXPECT_EQ(expand_addresses("a {{ GetPublicIP -}} ", test_interfaces()), "a 8.8.8.8");
+  EXPECT_EQ(expand_addresses("http:// {{- GetPublicIP }} b", test_interfaces()), "http://8.8.8.8 b");
+  EXPECT_EQ(expand_addresses("::1 {{- GetPublicIP -}} ::1", test_interfaces()), "::1 8.8.8.8 ::1");
+}
+
 TEST(AddressTemplate, OtherFormsAreRefusedWithTheirCause) {
   const std::pair<std::string, std::string> cases[] = {
       {"", "missing"},
