@@ -319,6 +319,12 @@ def test_verify_names_the_differences_and_repairs_them_beside_a_running_mirror(p
     eventually(pair.is_equal)
 
 
+def test_limit_sets_the_number_of_listed_differences(pair):
+    put_all(pair.source, [(b"/a/%d" % number, b"1") for number in range(30)])
+    assert [len(pair.verify(*flags, code=3)["examples"]) for flags in ([], ["--limit=25"])] == [20, 25]
+    assert "--verify" in run(*pair.words, "--limit=25", code=2)
+
+
 def test_repair_replaces_no_foreign_keys(pair):
     pair.copy.put(b"/a/own")
     assert "--verify" in run(*pair.words, "--repair", code=2)

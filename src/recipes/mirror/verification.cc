@@ -12,7 +12,7 @@ constexpr Duration kMirrorPatience = seconds(15);
 constexpr Duration kFirstReport = seconds(1);  // quick work needs no lines
 constexpr int kMostVerifications = 3;          // a compaction of either cluster restarts the verification
 
-void count_difference(const Difference& difference, Findings& findings) {
+void count_difference(const Difference& difference, size_t most_examples, Findings& findings) {
   switch (difference.kind) {
     case Difference::Kind::Missing: ++findings.missing; break;
     case Difference::Kind::Different: ++findings.different; break;
@@ -23,15 +23,15 @@ void count_difference(const Difference& difference, Findings& findings) {
       (!findings.largest_write || bytes(difference.repair) > bytes(*findings.largest_write))) {
     findings.largest_write = difference.repair;
   }
-  if (findings.examples.size() == Findings::kMostExamples) return;
+  if (findings.examples.size() == most_examples) return;
   findings.examples.push_back({difference.kind, difference.repair.key});
 }
 
 }  // namespace
 
 Verification::Verification(Clusters clusters, Function<void(Result<Findings>)> done, Logger log,
-                           std::optional<Comparison::Revisions> revisions)
-    : clusters_(std::move(clusters)), done_(std::move(done)), log_(std::move(log)),
+                           std::optional<Comparison::Revisions> revisions, size_t most_examples)
+    : clusters_(std::move(clusters)), done_(std::move(done)), log_(std::move(log)), most_examples_(most_examples),
       next_report_(clusters_.loop().now() + kFirstReport), timer_(clusters_.loop()) {
   if (!revisions) {
     read_state();
@@ -76,7 +76,7 @@ void Verification::compare() {
   if (comparison_->finished()) return done_(findings_);
   comparison_->step([this](const Result<std::vector<Difference>>& differences) {
     if (!differences) return on_error(differences.error());
-    for (const Difference& difference : *differences) count_difference(difference, findings_);
+    for (const Difference& difference : *differences) count_difference(difference, most_examples_, findings_);
     findings_.keys = *comparison_->source().keys;
     report(fmt::format("compared {} keys so far", findings_.keys));
     compare();

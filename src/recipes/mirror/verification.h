@@ -45,7 +45,8 @@ class Verification {
   // Calls `done` once, unless this object has ended. `done` must not destroy the object. Errors name their cluster.
   // With `revisions`, compares these at once, and a compaction is the error OutOfRange.
   Verification(Clusters clusters, Function<void(Result<Findings>)> done, Logger log,
-               std::optional<Comparison::Revisions> revisions = std::nullopt);
+               std::optional<Comparison::Revisions> revisions = std::nullopt,
+               size_t most_examples = Findings::kMostExamples);
 
  private:
   // Reads the checkpoint and the revision of the source.
@@ -62,6 +63,7 @@ class Verification {
   const Clusters clusters_;
   Function<void(Result<Findings>)> done_;
   const Logger log_;
+  const size_t most_examples_;
   int attempt_ = 1;
   client::Revision target_ = 0;     // of the source at the start of this attempt
   client::Revision stored_at_ = 0;  // the revision of the checkpoint in the destination

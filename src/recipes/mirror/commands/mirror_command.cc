@@ -200,10 +200,11 @@ Result<mirror::Progress> MirrorProcess::run_mirror(mirror::Mode mode) {
 
 Result<mirror::Findings> MirrorProcess::verify() {
   TRY(open_once());
+  const auto limit = static_cast<size_t>(arguments_.number("--limit", mirror::Findings::kMostExamples));
   std::optional<mirror::Verification> running;
   const Error stopped{Code::Unavailable, "it was stopped before all keys were compared"};
   return run_until_done<mirror::Findings>(stopped, [&](const auto& end) {
-    running.emplace(mirror::Clusters{*source_.api, *destination_.api, prefixes_}, end, log());
+    running.emplace(mirror::Clusters{*source_.api, *destination_.api, prefixes_}, end, log(), std::nullopt, limit);
   });
 }
 
@@ -330,6 +331,7 @@ CommandFamily mirror_command() {
       {"--once", Kind::Switch, "end when the copy has all earlier changes"},
       {"--verify", Kind::Switch, "compare the copy with the source, print the differences, and end"},
       {"--repair", Kind::Switch, "with --verify: remove the differences"},
+      {"--limit", Kind::Number, "with --verify: list at most N differences (default 20)", "N", false, 1},
       {"--promote", Kind::Switch, "for a failover: let no mirror write to the copy any more, and end"},
       {"--demote", Kind::Switch,
        "for a failback: make the destination a copy, and end; with --overwrite, even if it is the newer side"},
@@ -341,6 +343,7 @@ CommandFamily mirror_command() {
   std::vector<FlagRule> rules = {
       {"--to --to-context", ExactlyOne, "", "--to is required, or --to-context in its place"},
       {"--repair", Needs, "--verify"},
+      {"--limit", Needs, "--verify"},
       {"--keep-trying", Excludes, "--once --verify --promote --demote"},
       {"--promote", Excludes, "--verify --overwrite --demote",
        "--promote does not go with --verify, --overwrite or --demote"},
