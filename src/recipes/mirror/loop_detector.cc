@@ -52,7 +52,12 @@ void LoopDetector::on_records(const client::RangeResponse& records) {
   for (const Flow& flow : arriving) {
     if (closes_loop(flow, waits)) return fail_with(loop_through(flow));
     const bool has_circled = flow.mirror == mirror_ && flow.prefixes.overlap();
-    if (!has_circled && leaving.size() < kMostFlows) leaving.push_back(extended(flow, clusters_.prefixes));
+    if (has_circled) continue;
+    if (leaving.size() < kMostFlows) {
+      leaving.push_back(extended(flow, clusters_.prefixes));
+    } else if (handlers_.on_overflow) {
+      std::exchange(handlers_.on_overflow, nullptr)();
+    }
   }
   for (Flow& flow : leaving) flow.pending |= waits;
   std::string flows = encode(leaving);

@@ -21,8 +21,9 @@ class LoopDetector {
  public:
   // No callback runs inside the constructor.
   struct Handlers {
-    Task on_clear;   // at most once: the mirror may write
-    Task on_denied;  // the source does not show its mirrors, so the detector ends, and lets the mirror write
+    Task on_clear;     // at most once: the mirror may write
+    Task on_denied;    // the source does not show its mirrors, so the detector ends, and lets the mirror write
+    Task on_overflow;  // at most once: the detector passes on only a part of the flows, so a loop may stay hidden
     Function<void(Error)> on_error;  // the last callback, which may destroy the detector; Invalid for a loop
   };
 

@@ -198,6 +198,10 @@ void Mirror::detect_loops() {
     has_warned_of_loops_ = true;
     log_.warn("this mirror cannot detect a loop of mirrors; let it read {} in the source", kMirrorRecords);
   };
+  handlers.on_overflow = [this] {
+    log_.warn(
+        "too many paths of mirrors lead into the source, so a loop may stay undetected; check for loops yourself");
+  };
   loop_detector_.emplace(clusters_, *leadership_, options_.id, std::move(handlers));
 }
 

@@ -571,6 +571,19 @@ TEST_F(MirrorTest, ChainsAndKeysThatReturnUnderAnotherPrefixAreNoLoop) {
   EXPECT_THAT(processes_.back().error(), HasSubstr("close a loop"));
 }
 
+TEST_F(MirrorTest, MirrorWarnsOnceIfItDropsFlows) {
+  const Flow flow{.mirror = 1000, .cluster = 7, .prefixes = {"/b/", "/a/"}};
+  source_.put(election_name("/a/") + "/1", "other");
+  source_.put(flows_key("/a/"), encode(Flows(255, flow)));
+  Process& mirror = run();
+  EXPECT_THAT(mirror.log, testing::Not(HasSubstr("too many paths")));
+  source_.put(flows_key("/a/"), encode(Flows(256, flow)));
+  settle();
+  EXPECT_THAT(std::exchange(mirror.log, {}), HasSubstr("too many paths"));
+  settle();
+  EXPECT_THAT(mirror.log, testing::Not(HasSubstr("too many paths")));
+}
+
 TEST_F(MirrorTest, LoopThroughAMirrorWithoutFlowsIsFoundByTheIdsOfTheClusters) {
   copy_.restore(1, 2);
   const Process& mirror = run();
