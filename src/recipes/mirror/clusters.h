@@ -13,6 +13,10 @@ namespace witan::mirror {
 inline constexpr Duration kRequestTimeout = seconds(10);
 inline constexpr Duration kReportInterval = seconds(5);  // between two lines about long work
 
+// A request that is refused for the request rate of its user is repeated after this pause.
+inline constexpr Duration kRefusalPause = milliseconds(100);
+inline constexpr int kMostRateRefusals = 100;  // in a row, so that a lasting refusal is reported
+
 // Both Apis have one loop, and must outlive each copy of this struct.
 struct Clusters {
   env::Loop& loop() const { return source.loop(); }

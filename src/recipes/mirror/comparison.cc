@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "client/connection/error_kind.h"
 #include "foundation/base/check.h"
 #include "services/inventory/recipe_keys.h"
 
@@ -44,27 +45,33 @@ Comparison::Comparison(const Clusters& clusters, Revisions revisions, std::optio
               .pager = pager_of(clusters.source, prefixes_.source, revisions.source)},
       destination_{.name = "destination",
                    .prefix_size = prefixes_.destination.size(),
-                   .pager = pager_of(clusters.destination, prefixes_.destination, revisions.destination)} {
+                   .pager = pager_of(clusters.destination, prefixes_.destination, revisions.destination)},
+      pause_(clusters.loop()) {
   CHECK(revisions.source > 0);
 }
 
 void Comparison::step(Done done) {
   Side& side = source_.needs_page() ? source_ : destination_;
   CHECK(side.needs_page(), "merge() leaves a side without keys");
-  side.pager.read_page(kRequestTimeout,
-                       [this, &side, done = std::move(done)](Result<client::RangeResponse> page) mutable {
-                         if (!page && page.error().code == Code::Unknown && lost_pages_ < kMostLostPages) {
-                           ++lost_pages_;
-                           return step(std::move(done));
-                         }
-                         if (!page) return done(described(side.name, page.error()));
-                         lost_pages_ = 0;
-                         for (client::KeyValue& kv : page->kvs) {
-                           kv.key.erase(0, side.prefix_size);
-                           side.keys.push_back(std::move(kv));
-                         }
-                         done(merge());
-                       });
+  side.pager.read_page(
+      kRequestTimeout, [this, &side, done = std::move(done)](Result<client::RangeResponse> page) mutable {
+        if (!page && page.error().code == Code::Unknown && lost_pages_ < kMostLostPages) {
+          ++lost_pages_;
+          return step(std::move(done));
+        }
+        const bool is_above_rate = !page && client::error_kind(page.error()) == client::ErrorKind::TooManyRequests;
+        if (is_above_rate && rate_refusals_ < kMostRateRefusals) {
+          ++rate_refusals_;
+          return pause_.start(kRefusalPause, [this, done = std::move(done)]() mutable { step(std::move(done)); });
+        }
+        if (!page) return done(described(side.name, page.error()));
+        lost_pages_ = rate_refusals_ = 0;
+        for (client::KeyValue& kv : page->kvs) {
+          kv.key.erase(0, side.prefix_size);
+          side.keys.push_back(std::move(kv));
+        }
+        done(merge());
+      });
 }
 
 std::vector<Difference> Comparison::merge() {

@@ -9,6 +9,7 @@
 
 #include "client/connection/pager.h"
 #include "client/connection/view_watch.h"
+#include "foundation/env/timer.h"
 #include "recipes/mirror/changes.h"
 #include "recipes/mirror/clusters.h"
 
@@ -65,7 +66,9 @@ class Comparison {
   const std::optional<client::LeaseId> lease_;
   Side source_;
   Side destination_;
-  int lost_pages_ = 0;  // in a row
+  int lost_pages_ = 0;     // in a row
+  int rate_refusals_ = 0;  // in a row
+  env::Timer pause_;
 };
 
 }  // namespace witan::mirror

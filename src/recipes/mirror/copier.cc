@@ -20,8 +20,6 @@ constexpr Duration kQuietInterval = seconds(5);
 constexpr Duration kLargeKeyPause = seconds(2);
 // About 1,500 changes of one key a second, at a round trip of 80 ms.
 constexpr size_t kMaxTrain = 128;
-// A train can use up the request rate of its user. The pause lets the next train's first transaction pass.
-constexpr Duration kRefusalPause = milliseconds(100);
 
 // Whether the destination has refused a transaction for its size, its rate or its memory, and has not written it.
 bool is_refusal_for_limit(const Error& error) {
@@ -310,6 +308,7 @@ void Copier::finish_train() {
   if (!head.answer->succeeded) {
     return fail_with({Code::Refused, "the destination: the leadership or the checkpoint has changed"});
   }
+  rate_refusals_ = 0;
   bool was_refused = false;
   for (const Transaction& one : train) {
     if (one.answer) continue;
@@ -361,6 +360,11 @@ void Copier::fit_trains_to_link(const std::vector<Transaction>& train) {
 }
 
 void Copier::on_commit_error(const Portion& portion, const Error& error) {
+  if (client::error_kind(error) == client::ErrorKind::TooManyRequests && rate_refusals_ < kMostRateRefusals) {
+    ++rate_refusals_;
+    longest_train_ = 1;
+    return proceed_after(kRefusalPause);
+  }
   const std::optional<Limit> limit = exceeded_limit(error);
   if (!limit) return fail_with(described("destination", error));
   if (portion.changes > 1) {

@@ -136,6 +136,7 @@ class Copier {
   std::vector<Transaction> train_;
   Instant train_sent_;
   size_t unanswered_ = 0;  // of train_
+  int rate_refusals_ = 0;  // of the first transactions of trains, in a row
   // At most twice the transactions that the last train wrote, so that a destination that reorders or refuses
   // transactions gets few useless requests.
   size_t longest_train_ = 2;

@@ -227,6 +227,21 @@ TEST_F(MirrorTest, RateLimitShortensTheTrainWithoutAnError) {
   EXPECT_THAT(mirror.log, testing::Not(HasSubstr("too many requests")));
 }
 
+TEST_F(MirrorTest, OnceWaitsForTheRequestRateButReportsALastingRefusal) {
+  for (const int refusals : {3, 1000}) {
+    fill(2000, static_cast<size_t>(refusals % 7));
+    const Process& mirror = start({.mode = Mode::Once});
+    while (mirror.mirror->progress().changes == 0 && !mirror.end) loop_.run_for(milliseconds(1));
+    ASSERT_FALSE(mirror.end);
+    for (int i = 0; i < refusals; ++i) {
+      for (const char* method : {"Range", "Txn"}) copy_.fail_next(method, client::Fault::RateLimit);
+    }
+    settle();
+    ASSERT_TRUE(mirror.end);
+    EXPECT_EQ(mirror.end->has_value(), refusals == 3) << mirror.error();
+  }
+}
+
 TEST_F(MirrorTest, NamesAKeyThatCannotFitAndGoesOnOnceItIsGone) {
   copy_.set_limits({.request_bytes = 2000});
   source_.put("/a/large", std::string(3000, 'x'));
