@@ -1,5 +1,7 @@
 """Backups and archives at s3://, in a real object store."""
 
+import contextlib
+import http.client
 import itertools
 import json
 import random
@@ -324,6 +326,28 @@ def test_text_stays_in_the_bucket(run, store):
     store.call("PUT", "/backups/text/secret", "-d", "a key")
     assert json.loads(run("backup", "s3://backups/text/secret", "--json"))["kept"].endswith("/secret.kept-text")
     assert store.call("GET", "/backups/text/secret.kept-text") == "a key"
+
+
+@pytest.mark.parametrize("is_stored", [True, False])
+def test_object_decides_after_the_last_answer_of_an_upload_is_lost(run, store, member, is_stored):
+    fill(client.Client(member.endpoint))
+    completions = []
+
+    def lose_the_answer(request, body):
+        if request.command != "POST" or "uploadId" not in request.path:
+            return None
+        completions.append(body)
+        if len(completions) > 1:
+            return 404, "<Error><Code>NoSuchUpload</Code></Error>"
+        if is_stored:
+            with contextlib.closing(http.client.HTTPConnection(store.address)) as link:
+                link.request("POST", request.path, body, dict(request.headers))
+                link.getresponse().read()
+        return 504, ""
+
+    with relay(store, lose_the_answer) as address:
+        printed = run("backup", f"s3://backups/lost-{is_stored}.db", address=address, code=0 if is_stored else 1)
+    assert len(completions) == 2 and ("NoSuchUpload" in printed) != is_stored
 
 
 def test_backup_of_another_cluster_stays_in_the_bucket(run, store, make_cluster):

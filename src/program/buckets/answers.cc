@@ -22,6 +22,7 @@ struct KnownFailure {
 
 constexpr KnownFailure kKnownFailures[] = {
     {"NoSuchKey", Code::NotFound, "no file or archive has this name"},
+    {"NoSuchUpload", Code::Unknown},
     {"NoSuchBucket", Code::Refused, "create the bucket, or correct its name"},
     {"InvalidAccessKeyId", Code::Refused, "check AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL, or the profile"},
     {"SignatureDoesNotMatch", Code::Refused, "check AWS_SECRET_ACCESS_KEY, or the profile"},

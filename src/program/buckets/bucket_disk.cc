@@ -130,8 +130,11 @@ class BucketDisk final : public env::Disk {
     const std::string key = TRY(key_of(to));
     const auto part = TRY(open(from, env::OpenMode::Read));
     if (claim_) TRY(claim_->confirm());
-    TRY(bucket_.upload(key, *part));
+    // The store rejects the repetition of a last request whose answer was lost, so the object decides.
+    const Result<> uploaded = bucket_.upload(key, *part);
+    if (!uploaded && uploaded.error().code != Code::Unknown) return uploaded.error();
     if (const Result<> read = read_back(bucket_, key, *part); !read) {
+      if (!uploaded) return fail(Code::Refused, uploaded.error().message);
       const Error& error = read.error();
       if (claim_ || !is_denial(error)) return fail(error.code, "the upload cannot be read back: " + error.message);
       report_("warning: the upload is not verified, which needs the permission s3:GetObject: " + error.message);
