@@ -28,6 +28,8 @@ constexpr KnownFailure kKnownFailures[] = {
     {"SignatureDoesNotMatch", Code::Refused, "check AWS_SECRET_ACCESS_KEY, or the profile"},
     {"AccessDenied", Code::Refused, "check the rights of these credentials"},
     {"ExpiredToken", Code::Refused, "renew the credentials"},
+    {"InvalidToken", Code::Refused},
+    {"TokenRefreshRequired", Code::Refused},
     {"RequestTimeTooSkewed", Code::Refused, "correct the clock of this machine"},
     {"PermanentRedirect", Code::Refused, "set AWS_REGION to the region of the bucket"},
     {"TemporaryRedirect", Code::Refused, "set AWS_REGION to the region of the bucket"},
@@ -67,7 +69,7 @@ std::string text_in(std::string_view xml, const char* path) {
   return texts.empty() ? "" : texts.front();
 }
 
-Result<> check_response(const Response& response) {
+Result<> check_response(const Response& response, bool is_conditional) {
   constexpr size_t kLongestMessage = 300;
   if (response.status / 100 == 2) return {};
   const std::string name = text_in(response.body, "/Error/Code | /*/Error/Code");
@@ -80,7 +82,8 @@ Result<> check_response(const Response& response) {
   // Amazon does not limit the versions of an object, so this error has no standard name. MinIO: MaxVersionsExceeded.
   const Code code = code_of_status(response.status);
   const bool limits_versions = code == Code::Refused && absl::AsciiStrToLower(text).contains("versions");
-  return fail(limits_versions ? Code::Exhausted : code, text);
+  if (limits_versions) return fail(Code::Exhausted, text);
+  return fail(is_conditional && response.status == 400 ? Code::Invalid : code, text);
 }
 
 bool is_denial(const Error& error) { return error.message.contains("the server answers 403"); }

@@ -17,8 +17,10 @@ std::string text_in(std::string_view xml, const char* path);
 //   NotFound     no such object            Unavailable  another attempt may succeed
 //   Exists       a condition has failed    Io           the store is full
 //   OutOfRange   no such range             Invalid      the store lacks a feature
-//   Exhausted    too many versions         Refused      all others
-Result<> check_response(const Response& response);
+//   Exhausted    too many versions         Unknown      an upload has ended, perhaps with success
+//   Refused      all others
+// Some stores reject a condition that they lack with status 400, so that status is Invalid if `is_conditional`.
+Result<> check_response(const Response& response, bool is_conditional = false);
 // True for an error of check_response() that reports a missing permission.
 bool is_denial(const Error& error);
 

@@ -65,7 +65,8 @@ Result<Response> Bucket::send_as(Request request, const Credentials& credentials
   Result<Response> response = transport_.send(request);
   if (!response) return fail(response.error().code, fmt::format("{}: {}", options_.url, response.error().message));
   if (response->status / 100 != 2 && !text_in(response->body, "/Error/Code").empty()) has_answered_ = true;
-  TRY(check_response(*response));
+  const bool is_conditional = request.headers.contains("if-match") || request.headers.contains("if-none-match");
+  TRY(check_response(*response, is_conditional));
   return response;
 }
 

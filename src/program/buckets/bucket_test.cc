@@ -79,6 +79,18 @@ TEST(Claim, AbandonedClaimPassesOnAndItsHolderNotices) {
   }
 }
 
+TEST(Claim, StoreMayRejectConditionsWithStatus400) {
+  World world;
+  world.store.has_conditions = false;
+  std::string name = "InvalidArgument";
+  world.store.change_answer = [&](const Request&, Response& answer) {
+    if (answer.status == 501) answer = {400, "<Error><Code>" + name + "</Code></Error>"};
+  };
+  EXPECT_TRUE(world.first.take(ignore_wait) && world.first.renew());
+  name = "InvalidToken";
+  EXPECT_FALSE(world.first.renew());
+}
+
 TEST(Claim, RenewalJustBeforeTheTakeoverWins) {
   for (uint64_t variant = 0; variant < 8; ++variant) {
     World world;
