@@ -1,5 +1,6 @@
 """A backup has all acknowledged writes or says that it cannot know, and never destroys another cluster's backup."""
 
+import errno
 import json
 import re
 import shutil
@@ -9,6 +10,7 @@ import pytest
 
 import client
 import harness
+import machine_faults
 import releases
 from commands import run_witan, witan
 
@@ -88,6 +90,14 @@ def test_emptied_cluster_with_its_old_id_keeps_the_backup_even_at_a_higher_revis
     assert "kept" not in backup(file, "--data-dir", server.data_dir)
     server.start().wait_ready()
     assert "kept" not in backup(file, *source) and kept(file) == [former] * 3
+
+
+def test_backup_needs_no_file_system_that_syncs_directories(make_cluster, tmp_path, monkeypatch):
+    (server,) = make_cluster(1)
+    monkeypatch.setenv("LD_PRELOAD", machine_faults.library_in(tmp_path))
+    for error, code in ((errno.EINVAL, 0), (errno.EIO, 1)):
+        monkeypatch.setenv("DIRECTORY_SYNC_ERROR", str(error))
+        witan("backup", tmp_path / "b.db", "--endpoints", server.endpoint, code=code)
 
 
 def test_backups_of_unknown_origin_and_of_other_formats_are_kept(make_cluster, tmp_path):

@@ -3,12 +3,14 @@
 import library_package
 
 # Delays each sync while the file SLOW_DISK exists, and puts the wall clock CLOCK_AHEAD seconds ahead. A question for
-# the free space waits while the file HANGING_STATVFS exists.
+# the free space waits while the file HANGING_STATVFS exists. The sync of a directory fails with the errno
+# DIRECTORY_SYNC_ERROR.
 FAULTS = """
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
@@ -17,6 +19,13 @@ int fdatasync(int file) {
   const int result = syscall(SYS_fdatasync, file);
   if (result != 0 && errno == EBADF) abort();  // another thread has closed the file during the delay
   return result;
+}
+int fsync(int file) {
+  struct stat status;
+  if (!getenv("DIRECTORY_SYNC_ERROR") || fstat(file, &status) != 0 || !S_ISDIR(status.st_mode))
+    return syscall(SYS_fsync, file);
+  errno = atoi(getenv("DIRECTORY_SYNC_ERROR"));
+  return -1;
 }
 int statvfs(const char* path, void* result) {
   while (getenv("HANGING_STATVFS") && access(getenv("HANGING_STATVFS"), F_OK) == 0) usleep(20000);

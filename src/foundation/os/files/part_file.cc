@@ -1,15 +1,19 @@
 #include "foundation/os/files/part_file.h"
 
+#include <fcntl.h>
 #include <signal.h>
 #include <unistd.h>
 
 #include <array>
+#include <cerrno>
 #include <climits>
 #include <filesystem>
 #include <system_error>
 #include <utility>
 
 #include <fmt/format.h>
+
+#include "foundation/os/descriptor.h"
 
 namespace witan::os {
 
@@ -31,6 +35,14 @@ void unlink_at_signal(const std::string& path) {
     ::sigaction(signal, nullptr, &former);
     if (former.sa_handler == SIG_DFL) ::sigaction(signal, &action, nullptr);
   }
+}
+
+// Some file systems, such as SMB, cannot sync any directory.
+bool lacks_directory_sync(const std::string& path) {
+  const Descriptor directory(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!directory.valid()) return false;
+  const int status = ::fsync(directory.get());
+  return status != 0 && errno == EINVAL;
 }
 
 }  // namespace
@@ -61,8 +73,11 @@ Result<std::unique_ptr<env::File>> PartFile::create_scratch(const std::string& p
 Result<> PartFile::publish() {
   TRY(file_->sync());
   TRY(disk_.rename(part_, path_));
-  const std::string directory = std::filesystem::path(path_).parent_path();
-  return disk_.sync_directory(directory.empty() ? "." : directory);
+  const std::string parent = std::filesystem::path(path_).parent_path();
+  const std::string directory = parent.empty() ? "." : parent;
+  Result<> synced = disk_.sync_directory(directory);
+  if (!synced && lacks_directory_sync(directory)) return {};
+  return synced;
 }
 
 }  // namespace witan::os
