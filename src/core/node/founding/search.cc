@@ -4,6 +4,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "core/node/bootstrap.h"
 #include "foundation/base/check.h"
@@ -19,6 +20,14 @@ constexpr Duration kRepeatReason = seconds(30);
 constexpr Duration kVoidPatience = seconds(8);
 
 env::Address address_of_text(const std::string& text) { return env::parse_address(text).value_or(env::Address{text}); }
+
+// The servers may also belong to the cluster that other founders have just restored.
+std::string advice_for_restore(const std::vector<std::string>& servers) {
+  return fmt::format(
+      "servers with data answer at {}. If --restore-from must replace their cluster, stop these servers, and restart "
+      "the founders",
+      fmt::join(servers, ", "));
+}
 
 }  // namespace
 
@@ -179,7 +188,12 @@ void Search::ask_to_join(Verdict verdict) {
   const env::Address member = address_of_text(verdict.members[join_attempts_++ % verdict.members.size()]);
   const uint64_t cluster_id = verdict.cluster_id;
   auto answered = [this, verdict = std::move(verdict)](const Result<std::string>& admitted) mutable {
-    if (!admitted) return wait("the cluster does not add this server yet: " + admitted.error().message);
+    if (!admitted) {
+      wait("the cluster does not add this server yet: " + admitted.error().message);
+      const bool is_logged = logged_ == parts_.loop.now();
+      if (is_logged && known_.restore_source != 0) parts_.log.info("{}", advice_for_restore(verdict.members));
+      return;
+    }
     verdict.admission = *admitted;
     done_(std::move(verdict));
   };

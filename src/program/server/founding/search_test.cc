@@ -27,7 +27,7 @@ using node::founding::ServerReport, node::founding::Verdict;
 std::string address_of_server(uint64_t number) { return fmt::format("10.0.0.1:{}", 8000 + number); }
 
 // A server that searches while its disk is empty, and that reports a cluster after it has founded or joined one.
-class SearchingServer final : private api::HttpHandler {
+class SearchingServer final : private api::HttpHandler, private LogSink {
  public:
   SearchingServer(env::testing::TestLoop& loop, env::Network& network, uint64_t number)
       : loop_(loop), network_(network, port_), address_(address_of_server(number)), rng_(number) {
@@ -50,9 +50,11 @@ class SearchingServer final : private api::HttpHandler {
     BootstrapState known{.own = {.self = candidacy.self, .datacenter = datacenter, .expect = expect},
                          .seeds = {address_},
                          .promised = candidacy.promised};
+    known.restore_source = restore_source;
+    known.seed_addresses = {address_};
     for (const uint64_t seed : seeds) known.seeds.insert(address_of_server(seed));
-    search_.emplace(Search::Parts{loop_, messenger_.emplace(loop_, network_), disk_, "data"}, std::move(known),
-                    [this](Result<Verdict> verdict) {
+    search_.emplace(Search::Parts{loop_, messenger_.emplace(loop_, network_), disk_, "data", Logger(this, "founding")},
+                    std::move(known), [this](Result<Verdict> verdict) {
                       joined = verdict->step == Verdict::Step::Join;
                       founders = verdict->founders;
                       EXPECT_TRUE(erase_candidacy(disk_, "data"));
@@ -79,8 +81,13 @@ class SearchingServer final : private api::HttpHandler {
   unsigned status_for_joiners = 200;
   std::vector<Founder> founders;
   bool joined = false;
+  uint64_t restore_source = 0;
+  std::string log;
 
  private:
+  bool enabled(LogLevel) const override { return true; }
+  void write(LogLevel, std::string_view, std::string_view message) override { log += std::string(message) + '\n'; }
+
   void on_request(api::HttpKey key, const wire::Http1Request& request) override {
     const wire::Target target = wire::parse_target(request.target).value_or(wire::Target());
     if (target.path == api::consul::kJoinPath)
@@ -193,6 +200,17 @@ TEST(Founding, WipedFounderJoinsAndNeverFoundsAgain) {
   servers.all[0].status_for_joiners = 200;
   servers.start({});
   EXPECT_TRUE(servers.all[2].joined);
+}
+
+TEST(Founding, WaitingRestoreNamesTheServersWithData) {
+  SearchingServers servers(3);
+  ASSERT_EQ(servers.start({0, 1, 2}), 3);
+  servers.all[0].status_for_joiners = 500;
+  servers.all[1].wipe();
+  servers.all[2].wipe();
+  servers.all[2].restore_source = 1;
+  ASSERT_EQ(servers.start({2}), 1);
+  EXPECT_TRUE(servers.all[2].log.contains("servers with data answer at 10.0.0.1:8000.")) << servers.all[2].log;
 }
 
 TEST(Founding, StoppedServerWithDataIsNotReplacedByANewFounder) {
