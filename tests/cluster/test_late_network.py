@@ -44,6 +44,19 @@ def test_members_and_an_agent_follow_the_addresses_of_their_machines(make_recomm
         machine.stop()
 
 
+def test_member_is_alive_but_not_ready_while_it_waits_for_its_address(machine_network):
+    (machine,) = machine_network.add("m")
+    url = f"http://{machine.address}:2379"
+    machine.site.run(NO_ADDRESS)
+    machine.start(f"witan etcd --listen-metrics-urls http://127.0.0.1:2381 --listen-client-urls {url} "
+                  f"--advertise-client-urls {url}")
+    machine.logs("cannot listen on")
+    machine.run("curl -sf http://127.0.0.1:2381/livez")
+    machine.run("curl -s http://127.0.0.1:2381/readyz | grep 'waiting: cannot listen on'")
+    regain_address(machine)
+    machine.retry("curl -sf http://127.0.0.1:2381/readyz")
+
+
 @pytest.mark.long
 def test_each_kind_of_process_waits_for_its_address(machine_network):
     """Each row has a command, the text of its wait, and the text of its start."""

@@ -10,6 +10,7 @@
 #include "foundation/os/network.h"
 #include "program/server/early_dns.h"
 #include "program/server/founding/startup_wait.h"
+#include "program/server/founding/waiting_probes.h"
 
 namespace witan::server {
 namespace {
@@ -37,6 +38,15 @@ std::vector<env::Address> required_listen_addresses(const config::Config& config
   return all;
 }
 
+// Leaves out the addresses with TLS, because the certificates may depend on the missing address.
+std::vector<env::Address> early_probe_addresses(const config::Config& config) {
+  if (config.client_agent) return {};
+  std::vector<env::Address> all = config.etcd.metrics_listen;
+  std::erase_if(all,
+                [&config](const env::Address& one) { return config.tls.of(config::ClientPort::Etcd, one) != nullptr; });
+  return all;
+}
+
 // Returns the reason to wait, or an empty text. Removes usable addresses from `unchecked`.
 std::string network_obstacle(const config::Config& config, std::vector<env::Address>& unchecked, const Logger& log) {
   if (config.own_address && !config.own_address->host)
@@ -52,16 +62,22 @@ std::string network_obstacle(const config::Config& config, std::vector<env::Addr
 
 bool wait_for_network(const config::Config& config, const Supervisor& supervisor, const Logger& log) {
   std::vector<env::Address> unchecked = required_listen_addresses(config);
-  const std::string first_obstacle = network_obstacle(config, unchecked, log);
-  if (first_obstacle.empty()) return true;
+  std::string obstacle = network_obstacle(config, unchecked, log);
+  if (obstacle.empty()) return true;
   const EarlyDns early_dns(config.consul, log);
   os::Loop loop("network");
   founding::StartupWait wait(loop, supervisor, log, "the network");
-  log.warn("{}", first_obstacle);
+  os::Network network;
+  founding::WaitingProbes probes(loop, [&obstacle] { return obstacle; });
+  for (const env::Address& address : early_probe_addresses(config)) {
+    const Result<> listening = probes.listen(network, address);
+    if (!listening) log.debug("probes are not answered during the wait: {}", listening.error().message);
+  }
+  log.warn("{}", obstacle);
   env::Timer timer(loop);
   int rounds = 0;
   const std::function<void()> check = [&] {
-    const std::string obstacle = network_obstacle(config, unchecked, log);
+    obstacle = network_obstacle(config, unchecked, log);
     if (obstacle.empty()) return wait.end({});
     ++rounds;
     if (rounds % kRoundsPerWaitWarning == 0) log.warn("{}", obstacle);
