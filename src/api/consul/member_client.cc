@@ -57,12 +57,14 @@ Attempt judge_attempt(const Result<wire::Http1Answer>& answer) {
 
 class MemberClient::Call final : public env::Operation {
  public:
-  Call(MemberClient& client, Blob request, Duration timeout, Done done)
+  Call(MemberClient& client, Blob request, Duration timeout, http::TimeoutScope scope, Done done)
       : client_(client), target_(client.target_), done_(std::move(done)), memory_(client.memory_),
-        exchange_(
-            client.loop_,
-            {.request = std::move(request), .timeout = timeout, .has_enough = std::bind_front(&Call::check, this)},
-            std::bind_front(&Call::finish, this)) {}
+        exchange_(client.loop_,
+                  {.request = std::move(request),
+                   .timeout = timeout,
+                   .timeout_scope = scope,
+                   .has_enough = std::bind_front(&Call::check, this)},
+                  std::bind_front(&Call::finish, this)) {}
   ~Call() override { client_.discard(exchange_.take_connection()); }
 
   http::Exchange& exchange() { return exchange_; }
@@ -123,10 +125,11 @@ MemberClient::~MemberClient() {
   if (!idle_.empty() || !discarded_.empty()) loop_.post([idle = std::move(idle_), rest = std::move(discarded_)] {});
 }
 
-std::unique_ptr<env::Operation> MemberClient::call(const Blob& request, Duration timeout, Done done) {
+std::unique_ptr<env::Operation> MemberClient::call(const Blob& request, Duration timeout, Done done,
+                                                   http::TimeoutScope scope) {
   std::unique_ptr<http::Connection> idle = take_idle();
   const Blob bytes = idle ? request : Blob(std::string(kInternalPreface).append(request.view()));
-  auto call = std::make_unique<Call>(*this, bytes, timeout, std::move(done));
+  auto call = std::make_unique<Call>(*this, bytes, timeout, scope, std::move(done));
   if (idle) {
     call->exchange().send(std::move(idle));
   } else {

@@ -79,7 +79,8 @@ class MemberClient {
   ~MemberClient();
 
   // `request` is from member_request(), with another method than HEAD. `done` runs after this call has returned.
-  [[nodiscard]] std::unique_ptr<env::Operation> call(const Blob& request, Duration timeout, Done done);
+  [[nodiscard]] std::unique_ptr<env::Operation> call(const Blob& request, Duration timeout, Done done,
+                                                     http::TimeoutScope scope = http::TimeoutScope::Exchange);
   const env::Address& address() const { return address_; }
   // The IP address and port of the member that answers. For a name, its host is empty before an answer.
   env::Address machine() const;

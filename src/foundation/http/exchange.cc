@@ -22,6 +22,10 @@ void Connection::on_closed(std::string_view reason) {
 Exchange::Exchange(env::Loop& loop, ExchangeOptions options, Done done)
     : options_(std::move(options)), done_(std::move(done)),
       decoder_(options_.request.view().starts_with("HEAD ") ? "HEAD" : "GET", options_.kept_body), timer_(loop) {
+  start_timeout();
+}
+
+void Exchange::start_timeout() {
   if (!options_.timeout) return;
   timer_.start(*options_.timeout,
                [this] { finish(fail(connection_ ? Code::Unknown : Code::Unavailable, "no answer in time")); });
@@ -52,7 +56,8 @@ void Exchange::on_bytes(std::string_view bytes) {
   const Result<bool> enough = options_.has_enough ? options_.has_enough(bytes, decoder_.answer()) : false;
   if (!enough) return finish(enough.error());
   if (!complete) return finish(complete.error());
-  if (*complete || *enough) finish(decoder_.take_answer());
+  if (*complete || *enough) return finish(decoder_.take_answer());
+  if (options_.timeout_scope == TimeoutScope::Silence) start_timeout();
 }
 
 void Exchange::on_closed(std::string_view reason) {

@@ -1,6 +1,7 @@
 // Exchange: sends one request of HTTP/1 on a loop, and reads its answer.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string_view>
@@ -33,10 +34,16 @@ class Connection final : private env::ConnectionHandler {
   bool is_reusable_ = true;
 };
 
+enum class TimeoutScope : uint8_t {
+  Exchange,  // the whole answer must arrive in time
+  Silence,   // each piece of the answer restarts the timeout
+};
+
 struct ExchangeOptions {
   Blob request;                     // encoded
   size_t kept_body = SIZE_MAX;      // later bytes of the answer's body are discarded
   std::optional<Duration> timeout;  // from the construction of the exchange
+  TimeoutScope timeout_scope = TimeoutScope::Exchange;
   // Runs after each piece of the answer was decoded. True ends the exchange early, and an error fails the exchange.
   Function<Result<bool>(std::string_view piece, const wire::Http1Answer& so_far)> has_enough;
 };
@@ -63,6 +70,7 @@ class Exchange final : private env::ConnectionHandler {
  private:
   void on_bytes(std::string_view bytes) override;
   void on_closed(std::string_view reason) override;
+  void start_timeout();
   // Calls done_, so the caller must return at once.
   void finish(Result<wire::Http1Answer> result);
 

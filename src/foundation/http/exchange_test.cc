@@ -36,6 +36,21 @@ TEST_F(HttpExchange, OutcomeOfASentRequestIsUnknownAtTheTimeout) {
   EXPECT_EQ(results[0].error().code, Code::Unknown);
 }
 
+TEST_F(HttpExchange, TimeoutForSilenceLetsASlowAnswerArrive) {
+  Exchange patient(
+      loop, {.request = Blob("GET / HTTP/1.1\r\n\r\n"), .timeout = seconds(3), .timeout_scope = TimeoutScope::Silence},
+      [this](auto result) { results.push_back(std::move(result)); });
+  patient.send(std::make_unique<Connection>(std::make_unique<env::testing::FakeSocket>(server)));
+  for (const char* const piece : {"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\n", "a", "b"}) {
+    loop.run_for(seconds(2));
+    ASSERT_EQ(results.size(), 1U);  // of the fixture's exchange
+    server->handler->on_bytes(piece);
+  }
+  loop.run_for(seconds(4));
+  EXPECT_EQ(results.at(1).error().code, Code::Unknown);
+  EXPECT_EQ(patient.partial_answer().body, "ab");
+}
+
 TEST_F(HttpExchange, TruncatedBodyIsAnError) {
   connect();
   server->handler->on_bytes("HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nab");

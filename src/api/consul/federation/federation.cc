@@ -91,8 +91,9 @@ class Federation::Pending final : public env::Operation {
     if (best == nullptr || owner_.pending_.size() > kMaxPendingCalls) return timer_.start({}, [this] { give_up(); });
     tried_.insert(best->number);
     client_ = best->client;
-    operation_ = client_->call(call_.bytes(), answer_timeout(call_.wait),
-                               [this](Result<wire::Http1Answer> answer) { on_answer(std::move(answer)); });
+    operation_ = client_->call(
+        call_.bytes(), answer_timeout(call_.wait),
+        [this](Result<wire::Http1Answer> answer) { on_answer(std::move(answer)); }, http::TimeoutScope::Silence);
   }
 
   void on_answer(Result<wire::Http1Answer> answer) {
