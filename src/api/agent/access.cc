@@ -55,8 +55,8 @@ std::optional<FetchedRights> parse_rights(const Result<wire::Http1Answer>& answe
   std::optional<auth::Rights> rights = auth::Rights::decode(bytes);
   FetchedRights fetched{.expires_at_ms = static_cast<int64_t>(in["expires_at_ms"].number<uint64_t>())};
   if (rights) {
-    fetched.clearance =
-        discovery::Clearance{std::make_shared<const auth::Rights>(std::move(*rights)), in["subject"].text(), in["grant"].text()};
+    fetched.clearance = discovery::Clearance{std::make_shared<const auth::Rights>(std::move(*rights)),
+                                             in["subject"].text(), in["grant"].text()};
   }
   if (!document.check()) return std::nullopt;
   return fetched;

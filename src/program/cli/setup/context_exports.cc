@@ -23,15 +23,15 @@ Result<ExportedSettings> variables_of_context(const os::Context& context) {
   const os::CertificateFiles files = context.files();
   const std::string consul = context.text.get("consul");
   ExportedSettings variables{{"ETCDCTL_ENDPOINTS", context.text.get("endpoints")},
-                          {"ETCDCTL_CACERT", files.authorities},
-                          {"ETCDCTL_CERT", files.certificate},
-                          {"ETCDCTL_KEY", files.key},
-                          {"ETCDCTL_USER", context.login()},
-                          {"CONSUL_HTTP_ADDR", consul.substr(0, consul.find(','))},
-                          {"CONSUL_CACERT", files.authorities},
-                          {"CONSUL_CLIENT_CERT", files.certificate},
-                          {"CONSUL_CLIENT_KEY", files.key},
-                          {"CONSUL_HTTP_TOKEN", context.text.get("token")}};
+                             {"ETCDCTL_CACERT", files.authorities},
+                             {"ETCDCTL_CERT", files.certificate},
+                             {"ETCDCTL_KEY", files.key},
+                             {"ETCDCTL_USER", context.login()},
+                             {"CONSUL_HTTP_ADDR", consul.substr(0, consul.find(','))},
+                             {"CONSUL_CACERT", files.authorities},
+                             {"CONSUL_CLIENT_CERT", files.certificate},
+                             {"CONSUL_CLIENT_KEY", files.key},
+                             {"CONSUL_HTTP_TOKEN", context.text.get("token")}};
   // These would override the credentials of the context. Beside a context without any, they are the user's own.
   if (!context.login().empty()) variables.emplace_back("ETCDCTL_PASSWORD", "");
   if (!context.text.get("token").empty()) variables.emplace_back("CONSUL_HTTP_TOKEN_FILE", "");
