@@ -26,7 +26,7 @@ def work_of(monkeypatch, tmp_path):
         return result
 
     monkeypatch.setattr(suites, "run_short_once", lambda *_: suites.Tally(passed=1))
-    monkeypatch.setattr(suites, "run_pytest", lambda folder, _, marked, **__: note(f"{folder}: {marked}"))
+    monkeypatch.setattr(suites, "run_pytest", lambda folder, _, marked="", **__: note(f"{folder}: {marked}"))
     monkeypatch.setattr(suites, "run_preset", lambda preset, name, *_: note(f"{preset} {name}"))
     monkeypatch.setattr(suites, "listed_unit_tests", lambda _: ["core/raft", "client/library/0", "simulation/sim"])
     monkeypatch.setattr(suites, "run_unit_tests", lambda preset, chosen, _: note(" ".join([preset, *chosen.tests])))
@@ -36,6 +36,7 @@ def work_of(monkeypatch, tmp_path):
     monkeypatch.setattr(lint, "run", lambda analysis, only_shipped: note(
         analysis[-1] + " on shipped code" * only_shipped, {"format": True}))
     monkeypatch.setattr(python_package, "install", dict)
+    monkeypatch.setattr(python_package, "install_sanitized", lambda _: {})
     monkeypatch.setattr(sim, "test", lambda *_: note("worlds"))
     monkeypatch.setattr(sim, "test_bugs", lambda _: note("bugs"))
     passed = subprocess.CompletedProcess([], 0, "")
