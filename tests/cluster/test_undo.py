@@ -108,13 +108,13 @@ def test_history_lists_a_new_acl(member):
 
 def test_a_terminal_gets_the_way_back_and_a_question(member):
     def on_terminal(words, typed=""):
-        line = f"{harness.require_witan()} {words} --endpoints {member.endpoint}"
+        line = f"{harness.require_witan()} {words}"
         return subprocess.run(["script", "-qec", line, "/dev/null"], input=typed, capture_output=True, text=True,
                               timeout=60, check=False).stdout
 
     run = runner(member)
     run("put", "/it's/a", "1")
-    way_back = on_terminal('delete --prefix "/it\'s/"').split("witan ")[1].strip()
+    way_back = on_terminal(f"""delete --prefix "/it's/" --endpoints {member.endpoint}""").split("witan ")[1].strip()
     assert "nothing was changed" in on_terminal(way_back, "no\n")
     run("get", "/it's/a", code=4)
     assert "done: 1 key created" in on_terminal(way_back, "yes\n")
