@@ -1,6 +1,7 @@
 """Commands that delete or overwrite judge the whole job first. The applications have least rights."""
 
 import json
+import re
 
 import pytest
 
@@ -103,6 +104,13 @@ def test_an_export_is_without_a_note_only_for_an_administrator_without_denials(r
         policy = operator.consul("PUT", "/v1/acl/policy", {"Name": f"export-{level}", "Rules": rules}).json
         secret = operator.consul("PUT", "/v1/acl/token", {"Policies": [{"ID": policy["ID"]}]}).json["SecretID"]
         assert "it is unknown" in operator.execute("witan", "consul", "kv", "export", f"-token={secret}").stderr
+    reader = recommended.grant("acl-reader", "--read", "/consul/", "--certificate", "cluster.secret")
+    operator.consul("PUT", "/v1/acl/policy", {"Name": "reads-acls", "Rules": 'acl = "read"'})
+    role = operator.consul("GET", "/v1/acl/role/name/acl-reader").json["ID"]
+    operator.witan("consul", "acl", "role", "update", "-id", role, "-policy-name", "reads-acls")
+    as_user = "-client-cert acl-reader.pem -client-key acl-reader.pem"
+    reader.context.write_text(re.sub("^token = .*", "", reader.context.read_text(), flags=re.MULTILINE))
+    assert "it is unknown" in reader.run(f"witan consul kv export {as_user}")
     for administrator in (operator, recommended.grant("exporter", "--admin")):
         assert administrator.execute("witan", "consul", "kv", "export").stderr == ""
 

@@ -7,6 +7,7 @@
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
+#include "core/auth/tables.h"
 #include "foundation/http/consul_error.h"
 #include "foundation/os/input_file.h"
 #include "foundation/wire/json.h"
@@ -64,6 +65,12 @@ Result<int> print_key_names(const ConsulClient& client, ConsulUrl url, const GoF
   return 0;
 }
 
+// prove_administrator() cannot examine a user without a token. Only a caller who may write ACLs sees their secrets.
+bool sees_secrets(const ConsulClient& client) {
+  const Result<ConsulAnswer> token = client.call("GET", ConsulUrl("acl/token/" + std::string(auth::kAnonymousToken)));
+  return token && wire::JsonDocument(token->body).root()["SecretID"].text() != "<hidden>";
+}
+
 // A listing omits the entries that the caller may not read, but the read of one such entry is denied. So a name that
 // only a rule for the whole prefix covers shows whether the caller has such a rule.
 void warn_of_partial_export(const ConsulClient& client, const std::string& prefix) {
@@ -71,7 +78,8 @@ void warn_of_partial_export(const ConsulClient& client, const std::string& prefi
   if (!probe && http::consul_status(probe.error()) == 403) {
     print_error(fmt::format(
         "witan: warning: you may not read all entries with the prefix '{}', so the export may be incomplete", prefix));
-  } else if (!prove_administrator(client)) {
+  } else if (const Result<bool> has_acls = prove_administrator(client);
+             !has_acls || (*has_acls && !sees_secrets(client))) {
     // No answer shows a denial inside the prefix.
     print_error("witan: note: it is unknown whether a narrower rule hides entries from you");
   }
