@@ -47,29 +47,29 @@ const CommandRow* Family::find(std::string_view row_name) const {
 }
 
 std::vector<Family> command_table() {
-  using namespace cli;
   std::vector<Family> table;
   add_group(
       table, "Run a cluster",
-      {family_of(init_command()), serve_command(), status_command(), family_of(member_commands()),
-       family_of(cluster_commands()), family_of(quota_commands()), agent_command(),
+      {family_of(cli::init_command()), serve_command(), status_command(), family_of(cli::member_commands()),
+       family_of(cli::cluster_commands()), family_of(cli::quota_commands()), agent_command(),
        foreign_command("proxy", "Carry the TCP connections of a service over mutual TLS, as `consul connect proxy`."),
        key_command(), cert_commands()});
-  add_group(table, "Access", {family_of(context_commands()), family_of(grant_command()), family_of(auth_commands())});
+  add_group(table, "Access",
+            {family_of(cli::context_commands()), family_of(cli::grant_command()), family_of(cli::auth_commands())});
   add_group(table, "Keys and locks",
             {get_command(), put_command(), delete_command(), watch_command(), lock_command(), elect_command(),
-             family_of(session_commands())});
+             family_of(cli::session_commands())});
   add_group(table, "Applications",
-            {family_of(list_commands()), family_of(services_command()), family_of(register_command()),
-             family_of(config_commands()), family_of(task_commands()), family_of(group_commands()),
-             family_of(placement_commands())});
+            {family_of(cli::list_commands()), family_of(cli::services_command()), family_of(cli::register_command()),
+             family_of(cli::config_commands()), family_of(cli::task_commands()), family_of(cli::group_commands()),
+             family_of(cli::placement_commands())});
   add_group(table, "Backups",
-            {family_of(backup_command()), family_of(archive_command()), family_of(history_command()),
-             family_of(undo_command()), restore_command(), recover_command(), family_of(mirror_command())});
+            {family_of(cli::backup_command()), family_of(cli::archive_command()), family_of(cli::history_command()),
+             family_of(cli::undo_command()), restore_command(), recover_command(), family_of(cli::mirror_command())});
   add_group(
       table, "Move from etcd, ZooKeeper or Consul",
       {foreign_command("check", "List what Witan refuses or ignores in the settings of etcd, ZooKeeper or Consul."),
-       import_commands(), family_of(export_commands()),
+       import_commands(), family_of(cli::export_commands()),
        foreign_command("etcd", "Run a server with the flags, variables or YAML file of etcd."), zookeeper_command(),
        word_command(),
        foreign_command("consul",

@@ -69,8 +69,8 @@ Result<GrantState> read_grant_state(const AuthCalls& calls, const http::ConsulCl
   for (const std::string& user : users) {
     if (user != name && state.roles.empty()) continue;
     Result<AuthCalls::Names> held = calls.roles_of(user);
-    if (held) state.users[user] = *std::move(held);
     if (!held && client::error_kind(held.error()) != client::ErrorKind::UserNotFound) return held.error();
+    if (held) state.users[user] = *std::move(held);
   }
   return state;
 }
