@@ -33,7 +33,7 @@ std::string describe(Standing standing, const Identity& identity, const std::str
 
 std::string warning_about_data(Standing standing, const Identity& identity, const std::string& directory) {
   if (standing == Standing::Usable) return "";
-  const std::string mark = describe(standing, identity, directory);
+  std::string mark = describe(standing, identity, directory);
   if (standing == Standing::Interrupted) return mark;
   return "this data may lack writes that a running cluster has acknowledged, because " + mark;
 }

@@ -16,7 +16,7 @@ constexpr std::array kOverlappingEndings{"", "/", "/db/"};
 
 Failovers::Failovers(client::Api& source, client::Api& destination, MirrorRecord& record, Function<Instant()> now,
                      Rng rng)
-    : source_(source), destination_(destination), record_(record), now_(std::move(now)), rng_(std::move(rng)) {}
+    : source_(source), destination_(destination), record_(record), now_(std::move(now)), rng_(rng) {}
 
 void Failovers::act() {
   const std::string active = std::string(kLibraryPrefix) + "active";
