@@ -142,6 +142,8 @@ Result<Duration> read_duration(std::string_view flag, const std::string& text, D
   return *duration;
 }
 
+// Reads `lock` and `elect`, which differ only in the election's flags. --observe holds nothing, so it returns before
+// the checks of the program.
 Result<KeyAction> hold_of(const Parsed& parsed) {
   const cli::Arguments& arguments = parsed.arguments;
   const std::string command = parsed.command.get_name();

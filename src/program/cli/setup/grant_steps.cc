@@ -90,6 +90,8 @@ Result<std::string> store_user(const AuthCalls& calls, const GrantState& state, 
 
 }  // namespace
 
+// A record is written before the records that refer to it: the policy and the role, then the token, and last the user,
+// which names the token. Old tokens end before their policy and role are deleted.
 Result<GrantedCredentials> apply_grant(const AuthCalls& calls, const http::ConsulClient* consul,
                                        const std::string& name, const GrantState& state, const GrantPlan& plan) {
   CHECK((consul != nullptr) == state.consul.has_value());

@@ -76,6 +76,8 @@ std::string Fleet::missing_work(const verify::Truth& truth) const {
   return application->missing(truth, programs.size());
 }
 
+// Work must resume within kPatience. After that, a problem must be listed, and the operator follows its advice for
+// another kPatience. An orderly change must need no operator. Returns true when the wait is over.
 bool Fleet::judge(const verify::Truth& truth, Instant now) {
   const std::string missing = missing_work(truth);
   if (missing.empty()) return true;
