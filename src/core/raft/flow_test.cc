@@ -248,6 +248,25 @@ TEST(Snapshots, AreRetriedAfterTheNextHeartbeat) {
   EXPECT_FALSE(one.raft.progress()[1].snapshotting);
 }
 
+TEST(Snapshots, AreOfferedEverMoreRarelyWhileTheyFail) {
+  SingleNode one = leader_whose_log_begins_at_6();
+  one.accept(3, Index(1));
+  const auto heartbeats_until_next_offer = [&] {
+    one.step(SnapshotSent{.to = MemberId(3), .delivered = false});
+    for (int heartbeats = 1;; ++heartbeats) {
+      one.wake();
+      const std::vector<Heartbeat> sent = one.take_sent<Heartbeat>(3);
+      if (sent.empty()) continue;
+      const HeartbeatReply reply{.term = Term(1), .round = sent.back().round};
+      one.receive(2, reply);
+      if (!one.receive(3, reply).send_snapshot.empty() || heartbeats == 100) return heartbeats;
+    }
+  };
+  std::vector<int> pauses(8);
+  for (int& pause : pauses) pause = heartbeats_until_next_offer();
+  EXPECT_THAT(pauses, ElementsAre(1, 2, 4, 8, 16, 32, 40, 40));
+}
+
 SnapshotReceived snapshot_of(uint64_t term, uint64_t index, uint64_t index_term) {
   return {.from = MemberId(2),
           .term = Term(term),

@@ -65,9 +65,11 @@ struct Peer {
   Index sent_commit;              // the highest commit index that was sent to the peer
   Index probe_commit;             // commit index in the unanswered probe; the peer uses it only if the logs agree
   uint64_t round = 0;             // the last heartbeat round that the peer answered
-  bool prompt = false;   // belongs to the quorum that confirmed the last read; reset by each round to all voters
-  Instant last_contact;  // when the peer's last message in this term arrived
-  Instant last_sent;     // when entries or a snapshot were last sent to the peer
+  bool prompt = false;        // belongs to the quorum that confirmed the last read; reset by each round to all voters
+  Instant last_contact;       // when the peer's last message in this term arrived
+  Instant last_sent;          // when entries or a snapshot were last sent to the peer
+  Duration snapshot_pause{};  // after the last transfer, if it has failed
+  Instant next_snapshot{};    // no transfer begins before this instant
   Distance distance = {};
   // Set if the newest configuration has removed this peer. Until then the leader still sends the log to the peer, so
   // that the peer learns of its removal.

@@ -1,17 +1,33 @@
 // Snapshots for followers that need compacted entries: thesis chapter 5. The bytes are transferred elsewhere (core M3).
 // This file decides who needs a snapshot, and what a received one means for the log.
+#include <algorithm>
+
 #include "core/raft/core.h"
 
 namespace witan::raft {
 
+namespace {
+
+// A member that can store a snapshot again has it offered within this time.
+constexpr int kLongestPauseInElections = 4;
+
+}  // namespace
+
+// During the pause after a failure, the peer counts as probed, so that its heartbeat replies lead here again.
 void Raft::Core::begin_snapshot(Peer& peer) {
+  if (now_ < peer.next_snapshot) {
+    peer.become_probe(peer.next);
+    peer.probing = true;
+    return;
+  }
   logger_.info("sending a snapshot to {}: it needs entries from {} on, but the log begins at {}", peer.id, peer.next,
                log_.base() + 1);
   peer.become_snapshot(log_.base());
   out_.send_snapshot.push_back(peer.id);
 }
 
-// The peer is probed again after its next heartbeat reply, so that a receiver that fails at once causes no tight loop.
+// The peer is probed again after its next heartbeat reply. The cause of a failure may last, such as a full disk, so the
+// pause before the next transfer doubles with each one.
 void Raft::Core::on(const SnapshotSent& event) {
   LeaderRole* lead = leader();
   Peer* peer = lead == nullptr ? nullptr : lead->find(event.to);
@@ -19,6 +35,9 @@ void Raft::Core::on(const SnapshotSent& event) {
   peer->become_probe(event.delivered ? peer->snapshot_floor + 1 : peer->match + 1);
   peer->probing = true;
   peer->last_sent = now_;
+  const Duration longer = std::max(2 * peer->snapshot_pause, options_.heartbeat);
+  peer->snapshot_pause = event.delivered ? Duration() : std::min(longer, kLongestPauseInElections * options_.election);
+  peer->next_snapshot = now_ + peer->snapshot_pause;
 }
 
 void Raft::Core::on_message(MemberId from, const SnapshotReply& reply) {
