@@ -22,9 +22,11 @@ Stall stall_of(const ProgressFacts& facts, Duration election) {
   const bool lags = facts.behind.age >= kAgeLimitInElections * election;
   if (!facts.is_sole_voter) {
     // The stuck apply comes first, because with it the state cannot end the waiting work. A member without a leader has
-    // nobody to compare with.
-    if (is_left_behind && facts.apply >= election) return Stall::Apply;
-    if (facts.leaderless >= limit && facts.apply >= limit) return Stall::Apply;
+    // nobody to compare with. While a snapshot arrives or loads, nothing is applied, but a sound state still answers.
+    const Duration stuck = std::max(facts.apply, facts.mute_state);
+    if (is_left_behind && stuck >= election) return Stall::Apply;
+    if (facts.leaderless >= limit && stuck >= limit) return Stall::Apply;
+    if (lags && facts.mute_state >= limit) return Stall::Apply;
     if (facts.leaderless >= limit && !planted(Bug::CutOffMemberKeepsClients)) return Stall::NoLeader;
     // A member with a hanging disk applies entries in bursts, and its clients need longer than a pause to leave.
     if ((is_left_behind || lags || facts.stall_before == Stall::Disk) && facts.disk >= election) {

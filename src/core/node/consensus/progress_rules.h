@@ -26,7 +26,8 @@ struct ProgressFacts {
   bool has_lost_directory = false;
   Duration leaderless{};
   Duration disk{};        // the age of the unfinished write of the log
-  Duration apply{};       // WorkWait::idle of the committed entries, or of other work of the state
+  Duration apply{};       // WorkWait::idle of the committed entries
+  Duration mute_state{};  // for which the state has not confirmed a message
   WorkWait behind;        // of the entries that another member has applied
   Duration forwarding{};  // WorkWait::idle of the writes, or of the reads and renewals, that were sent to the leader
 

@@ -33,6 +33,13 @@ TEST(ProgressRules, EachStallBeginsAtItsLimit) {
             Stall::NoCommit);
 }
 
+// Only with this cause do the APIs end the waiting work themselves.
+TEST(ProgressRules, SnapshotDoesNotHideAStuckState) {
+  constexpr WorkWait kDuringSnapshot{.age = seconds(9)};
+  EXPECT_EQ(judged({.apply = seconds(9), .behind = kDuringSnapshot}).stall, Stall::Lagging);
+  EXPECT_EQ(judged({.mute_state = seconds(2), .behind = kDuringSnapshot}).stall, Stall::Apply);
+}
+
 // A large delete blocks the apply of all members, and a shared disk all their logs.
 TEST(ProgressRules, MemberServesWhileNoOtherMemberIsAhead) {
   const Judgement judgement = judged({.disk = seconds(60), .apply = seconds(60)});

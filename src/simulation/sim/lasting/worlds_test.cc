@@ -25,4 +25,10 @@ TEST(LastingFaults, ProbesWriteThroughoutAWorld) {
   EXPECT_GT(verdict.counts.at("calls"), 1000u);
 }
 
+// A Consul client leaves one faulty member for another one, which has a stuck state and receives snapshots.
+TEST(LastingFaults, MemberWithAStuckStateSendsClientsAwayDuringASnapshot) {
+  const Verdict verdict = World(draw_plan(7700024)).run();
+  EXPECT_TRUE(verdict.violations.empty()) << verify::describe(verdict.violations.front());
+}
+
 }  // namespace witan::sim::lasting
