@@ -2,6 +2,7 @@
 
 import errno
 import json
+import pathlib
 import re
 import shutil
 import subprocess
@@ -90,6 +91,18 @@ def test_emptied_cluster_with_its_old_id_keeps_the_backup_even_at_a_higher_revis
     assert "kept" not in backup(file, "--data-dir", server.data_dir)
     server.start().wait_ready()
     assert "kept" not in backup(file, *source) and kept(file) == [former] * 3
+
+
+def test_directory_without_its_identity_keeps_its_data(make_cluster, tmp_path):
+    (server,) = make_cluster(1)
+    put_keys(server, 3)
+    server.stop()
+    folder = pathlib.Path(server.data_dir)
+    (folder / "identity").rename(tmp_path / "identity")
+    for words in (("serve", "--etcd-listen", server.endpoint), ("recover", "--dry-run"), ("backup", tmp_path / "b.db")):
+        assert "put that file back" in witan(*words, "--data-dir", folder, code=1)
+    (tmp_path / "identity").rename(folder / "identity")
+    assert json.loads(witan("recover", "--dry-run", "--json", "--data-dir", folder))["keys"] == 3
 
 
 def test_backup_needs_no_file_system_that_syncs_directories(make_cluster, tmp_path, monkeypatch):

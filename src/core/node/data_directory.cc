@@ -14,6 +14,7 @@
 #include "core/node/state/replay_check.h"
 #include "core/node/state/snapshots.h"
 #include "core/store/snapshot.h"
+#include "core/wal/recovery.h"
 #include "core/wal/snapshot_files.h"
 #include "foundation/base/check.h"
 #include "foundation/base/coding.h"
@@ -46,6 +47,11 @@ Result<> create_log(const Options& options, const DiskContext& context, const Id
                                        .restart_after = {}});
 }
 
+bool has_file(env::Disk& disk, const std::string& directory, std::string_view name) {
+  const auto names = disk.list(directory);
+  return names && std::ranges::find(*names, name) != names->end();
+}
+
 // Deletes the files of an interrupted start. No member used them, because the identity is written last.
 Result<> clear_leftovers(const Options& options, env::Disk& disk) {
   for (const std::string& directory : {log_directory(options), snapshot_directory(options)}) {
@@ -55,6 +61,7 @@ Result<> clear_leftovers(const Options& options, env::Disk& disk) {
     for (const std::string& name : *names) {
       TRY(disk.remove(directory + "/" + name));
     }
+    if (!names->empty()) TRY(disk.sync_directory(directory));  // before the mark of a restore can end
   }
   // A new cluster can have the id of an earlier one in this directory.
   return remove_applied_state(disk, options.data_dir);
@@ -123,7 +130,36 @@ Result<std::unique_ptr<env::DirectoryLock>> lock_directory(const Options& option
   return disk.lock(options.data_dir);
 }
 
+// A start writes only the membership before the identity, and a restore marks the directory before it writes more.
+Result<> check_no_orphaned_data(const Options& options, env::Disk& disk) {
+  if (has_file(disk, options.data_dir, file_of(Change::Restore))) return {};
+  const auto is_empty = [&](const std::string& directory) {
+    const auto names = disk.list(directory);
+    return !names || names->empty();  // the next access to the directory reports the error
+  };
+  const auto has_only_membership = [&] {
+    const auto log = wal::recover(disk, log_directory(options), raft::Index(UINT64_MAX), Logger());
+    return log && log->state.index.last() <= kMembership;
+  };
+  if (is_empty(snapshot_directory(options)) && (is_empty(log_directory(options)) || has_only_membership())) return {};
+  return fail(Code::Exists, fmt::format("{} has a log or snapshots, but lacks the file 'identity', like an incomplete "
+                                        "copy: put that file back, or empty the directory to begin without that data",
+                                        options.data_dir));
+}
+
+Result<> abandon_restore(const Options& options, env::Disk& disk) {
+  if (!has_file(disk, options.data_dir, file_of(Change::Restore))) return {};
+  if (!has_file(disk, options.data_dir, "identity")) TRY(clear_leftovers(options, disk));
+  return end_change(disk, options.data_dir, Change::Restore);
+}
+
+// A joiner gets all data from its cluster, so only a founder would replace the last copy.
 Result<> initialize_directory(const Options& options, const DiskContext& context, const Identity& identity) {
+  if (const Result<> unused = check_no_orphaned_data(options, context.disk); !unused) {
+    if (!identity.initial_configuration.empty()) return unused;
+    Logger(context.log, "node")
+        .warn("deleting the log and the snapshots in {}, which lacks the file 'identity'", options.data_dir);
+  }
   TRY(clear_leftovers(options, context.disk));
   TRY(create_log(options, context, identity));
   return write_identity(context.disk, options.data_dir, identity);
@@ -147,7 +183,7 @@ Result<> check_vacant(const Options& options, env::Disk& disk) {
                                             options.data_dir, name));
     }
   }
-  return {};
+  return check_no_orphaned_data(options, disk);
 }
 
 Result<> begin_change(env::Disk& disk, const std::string& data_dir, Change change) {

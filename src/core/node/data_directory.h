@@ -33,11 +33,14 @@ wal::LogOptions log_options(const Options& options, uint64_t seed);
 Result<std::unique_ptr<env::DirectoryLock>> lock_directory(const Options& options, env::Disk& disk);
 
 // Initializes the locked directory for `identity`, with an empty state. Files of an interrupted start are deleted.
+// Errors: Io; for a founder, those of check_no_orphaned_data().
 Result<> initialize_directory(const Options& options, const DiskContext& context, const Identity& identity);
 
 // Checks that the directory is free for a new member. Writes nothing. Error: Exists if the directory belongs to a
-// member or contains unknown files.
+// member, or contains unknown files or orphaned data.
 Result<> check_vacant(const Options& options, env::Disk& disk);
+// For a directory without an identity. Error: Exists if its log or its snapshots are those of a member that has run.
+Result<> check_no_orphaned_data(const Options& options, env::Disk& disk);
 
 // Marks a data directory with an empty file while a command changes it. A start refuses a marked directory, because an
 // interrupted command can leave a directory that looks empty, or like that of a member without its cluster.
@@ -45,6 +48,8 @@ enum class Change : uint8_t { Restore, Recover };
 // The file is created or deleted on stable storage when these functions return.
 Result<> begin_change(env::Disk& disk, const std::string& data_dir, Change change);
 Result<> end_change(env::Disk& disk, const std::string& data_dir, Change change);
+// Deletes the files and the mark of an interrupted restore, if there is one.
+Result<> abandon_restore(const Options& options, env::Disk& disk);
 // Checks that no command was interrupted while it changed the directory. Error: Refused, with the command that must be
 // repeated.
 Result<> check_unfinished_change(env::Disk& disk, const std::string& data_dir);

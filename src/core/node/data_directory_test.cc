@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "core/node/bootstrap.h"
 #include "core/node/state/snapshots.h"
 #include "core/node/testing/cluster.h"
 #include "core/store/builder.h"
@@ -162,6 +163,28 @@ TEST(DataDirectory, StaysVacantIfTheCheckFails) {
   EXPECT_EQ(refused.error().message, "no");
   EXPECT_FALSE(read_identity(disk, "data")->has_value());
   EXPECT_TRUE(check_vacant(single_member_options(), disk));
+}
+
+TEST(DataDirectory, OnlyAJoinerReplacesDataThatHasLostItsIdentity) {
+  testing::MemoryDisk disk;
+  const Options options = single_member_options();
+  Identity identity = create_cluster(options, disk).value();
+  ASSERT_TRUE(disk.remove("data/identity"));
+  const auto files = disk.paths();
+  EXPECT_THAT(check_vacant(options, disk).error().message, HasSubstr("put that file back"));
+  EXPECT_EQ(initialize_directory(options, {.disk = disk}, identity).error().code, Code::Exists);
+  EXPECT_EQ(disk.paths(), files);
+  identity.initial_configuration.clear();
+  EXPECT_TRUE(initialize_directory(options, {.disk = disk}, identity));
+}
+
+TEST(DataDirectory, FounderReplacesTheLogOfAnInterruptedStart) {
+  testing::MemoryDisk disk;
+  const Options options = single_member_options();
+  const Identity identity = make_initial_identity(options, "uuid").value();
+  ASSERT_TRUE(disk.make_directory("data") && initialize_directory(options, {.disk = disk}, identity));
+  ASSERT_TRUE(disk.remove("data/identity"));
+  EXPECT_TRUE(initialize_directory(options, {.disk = disk}, identity));
 }
 
 // After a power failure, the directory has a complete state and an identity, or no identity.

@@ -125,6 +125,9 @@ Result<> read_state(const Options& options, const DiskContext& context, MemberPr
 Result<Identity> identity_of_member(const std::string& data_dir, const DiskContext& context) {
   auto identity = TRY(read_identity(context.disk, data_dir));
   if (!identity) {
+    TRY(check_unfinished_change(context.disk, data_dir));
+    ReadOnlyDisk disk(context.disk);
+    TRY(check_no_orphaned_data(in_directory(data_dir), disk));
     return fail(Code::NotFound,
                 fmt::format("{} is not the data directory of a member: name the one that the member was "
                             "started with (--data-dir), or its folder 'witan' under `consul agent` or a zoo.cfg",

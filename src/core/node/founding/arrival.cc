@@ -47,7 +47,7 @@ void Arrival::start(Function<void(Result<>)> done) {
 Result<> Arrival::begin() {
   env::Disk& disk = environment_.disk;
   lock_ = TRY(lock_directory(options_, disk));
-  if (plan_.read_backup) TRY(end_change(disk, options_.data_dir, Change::Restore));  // this start repeats the restore
+  if (plan_.read_backup) TRY(abandon_restore(options_, disk));  // this start repeats the restore
   TRY(check_unfinished_change(disk, options_.data_dir));
   former_ = TRY(read_identity(disk, options_.data_dir));
   if (former_ && !former_->removed && former_->cluster_id != plan_.abandoned_cluster) {
