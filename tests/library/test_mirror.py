@@ -2,6 +2,7 @@
 
 import json
 import random
+import re
 import shutil
 import signal
 
@@ -426,6 +427,30 @@ def test_demotion_from_a_copy_that_was_never_promoted_keeps_the_newer_writes(pai
     back = ("mirror", "/a/", "--endpoints", pair.servers[1].endpoint, "--to", pair.servers[0].endpoint)
     assert "was not promoted" in run(*back, "--demote", code=1)
     assert pair.source.value(b"/a/newer") == b"1"
+
+
+def test_promotion_of_a_former_prefix_names_the_mirror_that_wrote_later(pair):
+    narrow = ("mirror", "/a/x/", *pair.words[2:])
+    pair.source.put(b"/a/x/1")
+    run(*narrow, "--once")
+    pair.source.put(b"/a/x/leader", lease=pair.source.call("LeaseGrant", TTL=600).ID)
+    run(*pair.words, "--once", "--overwrite")
+    for _ in range(2):
+        assert 'a mirror of "/a/" may have written here later' in run(*narrow, "--promote", code=3)
+    run(*pair.words, "--promote")
+    assert pairs_of(pair.copy) == [(b"/a/x/1", b"")]
+
+
+def test_demotion_names_the_revision_with_the_writes_that_it_replaces(pair):
+    back = ("mirror", "/a/", "--endpoints", pair.servers[1].endpoint, "--to", pair.servers[0].endpoint)
+    pair.source.put(b"/a/1")
+    for words, flag in ((pair.words, "--once"), (pair.words, "--promote"), (back, "--demote")):
+        assert "never copied" not in run(*words, flag)
+    pair.copy.put(b"/a/late", b"1")
+    run(*back, "--promote")
+    revision = re.search(r'never copied, such as "/a/late".* revision (\d+)', run(*pair.words, "--demote"))[1]
+    run("undo", "/a/", "--to", revision, "--yes", "--endpoints", pair.servers[1].endpoint)
+    assert pair.copy.value(b"/a/late") == b"1"
 
 
 def test_second_failover_in_the_middle_of_a_failback_keeps_its_writes(pair):

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "recipes/mirror/checkpoint.h"
 #include "recipes/mirror/clusters.h"
 #include "services/inventory/recipe_keys.h"
 
@@ -45,8 +46,25 @@ void Cautions::add_key(std::string_view key) {
   if (key.starts_with('/') && ends_with_sequence(key) && !is_configuration) name_place(sequence_parents_, folder);
 }
 
+// The revisions of the destination cannot tell the order, because a promotion writes the checkpoint again.
+void Cautions::add_overlapping(const Copies& copies) {
+  const Checkpoint own = decode_checkpoint(copies.own.stored.value).value_or(Checkpoint());
+  for (const CopyRecords& other : copies.overlapping) {
+    if (other.stored.mod_revision == 0 || other.promoted_at() != 0) continue;
+    const Result<Checkpoint> last = decode_checkpoint(other.stored.value);
+    const bool is_earlier = last && last->cluster == own.cluster && !last->is_ahead_of(own.revision);
+    if (!is_earlier) name_place(later_copies_, other.prefix);
+  }
+}
+
 std::vector<std::string> Cautions::sentences() const {
   std::vector<std::string> out;
+  if (!later_copies_.empty()) {
+    out.push_back(
+        fmt::format("a mirror of {} may have written here later, and its copies of leased keys stay: "
+                    "promote that prefix, too",
+                    fmt::join(later_copies_, ", ")));
+  }
   if (!queues_with_dependencies_.empty()) {
     out.push_back(
         fmt::format("tasks with dependencies may fail in {}, because the copy can lack their order: submit the failed "

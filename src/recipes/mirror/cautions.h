@@ -9,12 +9,17 @@
 #include <string_view>
 #include <vector>
 
+#include "recipes/mirror/copies.h"
+
 namespace witan::mirror {
 
 class Cautions {
  public:
   // Requires the keys in ascending order.
   void add_key(std::string_view key);
+  // Notes the copies whose mirrors may have written below the promoted prefix after its own mirror. The promotion has
+  // neither ended their copies of leased keys, nor does its checkpoint describe their writes.
+  void add_overlapping(const Copies& copies);
   // One sentence for each kind that was found, with its first places and the remedy.
   std::vector<std::string> sentences() const;
 
@@ -22,6 +27,7 @@ class Cautions {
   std::string pinning_queue_;  // the name before the last key of a dependency
   std::set<std::string> queues_with_dependencies_;
   std::set<std::string> sequence_parents_;
+  std::set<std::string> later_copies_;
   bool has_consul_entries_ = false;
 };
 

@@ -22,6 +22,10 @@ std::optional<Checkpoint> reverse_checkpoint(const client::RangeResponse& record
   return *std::move(last);
 }
 
+client::Revision copied_revision(const std::optional<Checkpoint>& reverse) {
+  return reverse ? std::max(reverse->revision, reverse->comparing) : 0;
+}
+
 Result<> check_direction(const std::optional<Checkpoint>& reverse, const Inspection& found) {
   if (reverse && !reverse->promoted) {
     return fail(Code::Invalid,
@@ -36,7 +40,7 @@ Result<> check_direction(const std::optional<Checkpoint>& reverse, const Inspect
                                            quoted_key(promoted->prefix)));
   }
   // All three revisions are the destination's. Each further promotion changes the fence, and may be a further failover.
-  const client::Revision copied = reverse ? std::max(reverse->revision, reverse->comparing) : 0;
+  const client::Revision copied = copied_revision(reverse);
   if (copied >= promoted->fence->mod_revision) return {};
   if (copied >= promoted->fence->create_revision) {
     return fail(Code::Invalid,
@@ -50,14 +54,17 @@ Result<> check_direction(const std::optional<Checkpoint>& reverse, const Inspect
 
 }  // namespace
 
-void check_demotion(const Clusters& clusters, const Inspection& found, Mode mode, Function<void(Result<>)> done) {
+void check_demotion(const Clusters& clusters, const Inspection& found, Mode mode,
+                    client::Api::Done<client::Revision> done) {
   CHECK(demotes(mode));
   auto judge = [prefixes = clusters.prefixes, found, mode,
                 done = std::move(done)](const Result<client::RangeResponse>& records) mutable {
     if (!records) return done(described(fmt::format("source, below {}", kMirrorRecords), records.error()));
-    Result<> has_no_loop = check_no_reverse_mirror(*records, prefixes, found.destination_id);
-    if (!has_no_loop || mode == Mode::ForcedFailback) return done(std::move(has_no_loop));
-    done(check_direction(reverse_checkpoint(*records, prefixes, found.destination_id), found));
+    const std::optional<Checkpoint> reverse = reverse_checkpoint(*records, prefixes, found.destination_id);
+    Result<> checked = check_no_reverse_mirror(*records, prefixes, found.destination_id);
+    if (checked && mode != Mode::ForcedFailback) checked = check_direction(reverse, found);
+    if (!checked) return done(checked.error());
+    done(copied_revision(reverse));
   };
   clusters.source.range(range_of(std::string(kMirrorRecords)), kRequestTimeout, std::move(judge));
 }

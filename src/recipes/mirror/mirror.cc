@@ -77,9 +77,23 @@ void Mirror::take_consent(const Inspection& found) {
   if (const std::optional<client::KeyValue>& fence = found.copies.own.fence) {
     fence_ = client::Compare::value(fence->key, client::CompareResult::Equal, fence->value);
   }
-  check_demotion(clusters_, found, options_.mode, attempt_->wrap([this, found](const Result<>& checked) {
-    checked ? rehearse(found) : on_error(checked.error());
+  check_demotion(clusters_, found, options_.mode, attempt_->wrap([this, found](const Result<client::Revision>& copied) {
+    copied ? warn_of_uncopied_writes(found, *copied) : on_error(copied.error());
   }));
+}
+
+// Such writes are no reason to refuse, because a failback begins with them after every unplanned failover.
+void Mirror::warn_of_uncopied_writes(const Inspection& found, client::Revision copied) {
+  const auto proceed = [this, found](const std::optional<std::string>& key) {
+    if (key) {
+      log_.warn(
+          "the destination has writes that the source never copied, such as {}, and loses them now; `witan undo` there "
+          "brings them back from revision {}",
+          quoted_key(*key), found.destination_revision);
+    }
+    rehearse(found);
+  };
+  find_foreign_write(clusters_, std::max(copied, found.copies.own.stored.mod_revision), attempt_->wrap(proceed));
 }
 
 void Mirror::rehearse(const Inspection& found) {
@@ -230,7 +244,7 @@ void Mirror::copy() {
       }
       start_copier(planned);
     };
-    find_foreign_write(clusters_, *found, attempt_->wrap(std::move(proceed)));
+    find_foreign_write(clusters_, found->copies.own.stored.mod_revision, attempt_->wrap(std::move(proceed)));
   }));
 }
 

@@ -49,6 +49,8 @@ class Mirror {
   void take_consent(const Inspection& found);
   // Compares all keys without a write, so that a key that cannot fit leaves no mixture of both states.
   void rehearse(const Inspection& found);
+  // `copied`: see check_demotion().
+  void warn_of_uncopied_writes(const Inspection& found, client::Revision copied);
   // Reads whether other mirrors run.
   void read_election();
   // Waits for the leadership until `limit`.

@@ -29,20 +29,19 @@ void rehearse_write(const Clusters& clusters, const Change& change, const Checkp
   clusters.destination.txn(request, kRequestTimeout, std::move(judge));
 }
 
-void find_foreign_write(const Clusters& clusters, const Inspection& found,
+void find_foreign_write(const Clusters& clusters, client::Revision known,
                         Function<void(std::optional<std::string>)> done) {
-  const client::Revision stored_at = found.copies.own.stored.mod_revision;
   client::TxnRequest request;
   for (client::RangeRequest& range : first_key_requests(clusters.prefixes.destination)) {
-    range.min_mod_revision = stored_at + 1;
+    range.min_mod_revision = known + 1;
     request.success.push_back({range});
   }
-  auto find = [stored_at, done = std::move(done)](const Result<client::TxnResponse>& response) mutable {
+  auto find = [known, done = std::move(done)](const Result<client::TxnResponse>& response) mutable {
     for (size_t index = 0; response && index < response->responses.size(); ++index) {
       const client::RangeResponse* const range = response->range(index);
       if (range == nullptr || range->kvs.empty()) continue;
       const client::KeyValue& first = range->kvs.front();
-      if (first.mod_revision > stored_at && !first.key.starts_with(kOwnKeys)) return done(first.key);
+      if (first.mod_revision > known && !first.key.starts_with(kOwnKeys)) return done(first.key);
     }
     done(std::nullopt);
   };

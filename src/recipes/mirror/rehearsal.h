@@ -12,8 +12,8 @@ namespace witan::mirror {
 void rehearse_write(const Clusters& clusters, const Change& change, const Checkpoint& checkpoint,
                     Function<void(Result<>)> done);
 
-// Passes a key of the copy that is newer than the checkpoint. Passes none after an error.
-void find_foreign_write(const Clusters& clusters, const Inspection& found,
+// Passes a key of the copy that is newer than `known`, a revision of the destination. Passes none after an error.
+void find_foreign_write(const Clusters& clusters, client::Revision known,
                         Function<void(std::optional<std::string>)> done);
 
 }  // namespace witan::mirror

@@ -220,8 +220,13 @@ Result<std::vector<std::string>> MirrorProcess::find_cautions() {
   client::RangeRequest names = mirror::range_of(prefixes_.destination);
   names.keys_only = true;
   client::Pager pager(*destination_.api, names, client::Pager::Revisions::Latest);
+  const Error stopped{Code::Unknown, "it was stopped"};
+  const client::RangeResponse records = TRY(run_until_done<client::RangeResponse>(stopped, [&](const auto& end) {
+    destination_.api->range(mirror::range_of(std::string(mirror::kMirrorRecords)), mirror::kRequestTimeout, end);
+  }));
   mirror::Cautions cautions;
-  return run_until_done<std::vector<std::string>>(Error{Code::Unknown, "it was stopped"}, [&](const auto& end) {
+  cautions.add_overlapping(mirror::Copies::around(prefixes_.destination, records.kvs));
+  return run_until_done<std::vector<std::string>>(stopped, [&](const auto& end) {
     pager.read_rest([&cautions, end](const Result<client::RangeResponse>& page) {
       if (!page) return end(page.error());
       for (const client::KeyValue& entry : page->kvs) {
