@@ -241,6 +241,14 @@ def test_end_of_a_grant_finds_an_edited_token_and_names_its_clones(recommended, 
     assert app.consul("GET", "/v1/acl/token/self").status == 403
 
 
+def test_simultaneous_grants_of_a_new_name_write_one_context(recommended):
+    operator = recommended.operator
+    for name in ("twin-a", "twin-b", "twin-c"):
+        operator.run(f"for i in 1 2 3; do witan grant {name} --write /twin/ --file {name}.$i.context & done; wait")
+        (context,) = operator.folder.glob(f"{name}.*")
+        operator.witan("put", "/twin/a", "1", "--context", context)
+
+
 def test_foreign_files_change_nothing(recommended):
     operator, app = recommended.operator, recommended.grant("kept", "--write", "/kept/")
     operator.witan("init", "other.secret", "--seeds", "other.test")

@@ -41,6 +41,7 @@ Result<auth::User> issued_user(Service& service, const auth::Tables& tables, con
   const uint32_t revision = tables.revision + 1;
   const auth::User* const before = tables.user(request.user());
   if (before == nullptr && hash.empty()) return refuse_with(Error::UserNotFound).error();
+  if (before != nullptr && request.only_new()) return refuse_with(Error::UserExists).error();
   auth::User user = before != nullptr ? *before : auth::User{.name = request.user(), .created = revision};
   for (const std::string& role : request.roles()) TRY(give_role(service, tables, user, role));
   if (!hash.empty()) {

@@ -90,6 +90,7 @@ Result<std::string> AuthCalls::issue(const IssuedUser& user) const {
   request.set_user(user.name);
   request.set_password(user.password);
   request.set_token(user.token);
+  request.set_only_new(user.only_new);
   for (const std::string& role : user.roles) request.add_roles(role);
   return TRY(ask_auth<witanpb::IssueResponse>(client_, "/witan.Access/Issue", request)).credential_id();
 }

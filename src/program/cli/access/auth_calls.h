@@ -35,6 +35,7 @@ struct IssuedUser {
   std::vector<std::string> roles;  // are added to those that the user has
   std::string password{};          // random; empty: the user exists, and keeps its credentials
   std::string token{};             // with a password: the accessor of the user's token, if any
+  bool only_new = false;           // the call fails if the user exists; members up to 0.5.0 ignore that
 };
 
 // Errors are those of client::Api, with the text of the server. A call is repeated only if no member has executed it.

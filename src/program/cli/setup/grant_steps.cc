@@ -81,10 +81,9 @@ Result<CreatedToken> change_tokens(const http::ConsulClient& consul, const std::
 // Returns the credential id.
 Result<std::string> store_user(const AuthCalls& calls, const GrantState& state, const IssuedUser& user) {
   if (state.can_issue) return calls.issue(user);
-  const bool exists = state.users.contains(user.name);
-  if (!exists) TRY(calls.add_user(user.name, user.password));
+  if (user.only_new) TRY(calls.add_user(user.name, user.password));
   for (const std::string& role : user.roles) TRY(calls.grant_role(user.name, role));
-  if (exists && !user.password.empty()) TRY(calls.change_password(user.name, user.password));
+  if (!user.only_new && !user.password.empty()) TRY(calls.change_password(user.name, user.password));
   return std::string();
 }
 
@@ -105,7 +104,8 @@ Result<GrantedCredentials> apply_grant(const AuthCalls& calls, const http::Consu
   if (plan.deletes_user) TRY(calls.delete_user(name));
   GrantedCredentials granted;
   if (plan.roles_of_user.empty()) return granted;
-  IssuedUser user{.name = name, .roles = plan.roles_of_user};
+  // Of two simultaneous grants of a new name, the later one must not replace the password of the earlier one.
+  IssuedUser user{.name = name, .roles = plan.roles_of_user, .only_new = !state.users.contains(name)};
   if (plan.makes_context) {
     granted.password = user.password = fmt::format("{:016x}{:016x}", os::random_seed(), os::random_seed());
     granted.token = token.secret;
