@@ -57,7 +57,7 @@ witan_module(
           consensus/leader_calls.h consensus/progress_rules.h consensus/progress_watch.h member_progress.h
   TESTS access_test.cc calls_test.cc change_test.cc data_directory_test.cc feature_level_test.cc first_level_test.cc
         lease_end_test.cc membership_test.cc node_test.cc requester_test.cc session_test.cc standing_test.cc
-        survivor_test.cc
+        survivor_test.cc founding/verdict_test.cc
         consensus/change_requests_test.cc consensus/cluster_clock_test.cc consensus/leader_stats_test.cc
         consensus/leadership_transfer_test.cc consensus/log_end_query_test.cc consensus/membership_server_test.cc
         consensus/proposal_appender_test.cc consensus/proposal_sender_test.cc consensus/raft_driver_test.cc

@@ -59,6 +59,16 @@ class WatchHubTest : public ::testing::Test {
   RecordingSink sink;
 };
 
+TEST_F(WatchHubTest, OnlyAttachedWatchersWakeTheLoopAfterManyChanges) {  // core F6
+  hub.attach({"/pods/", "/pods0"}, store::Revision(2), sink, 1);
+  hub.detach(hub.attach(store::KeyRange::single("/lock"), store::Revision(2), sink, 2));
+  for (int64_t revision = 2; revision < int64_t{2 * ChangeInterest::kBatchesUntilRenewal}; ++revision) {
+    change(revision, {"/other"});
+  }
+  EXPECT_TRUE(client.wakes_for("/pods/1"));
+  EXPECT_FALSE(client.wakes_for("/lock"));
+}
+
 TEST_F(WatchHubTest, ChangesAreDeliveredToTheWatchersOfTheirKeys) {
   const auto single = hub.attach(store::KeyRange::single("b"), store::Revision(2), sink, 1);
   hub.attach({"b", "d"}, store::Revision(4), sink, 2);

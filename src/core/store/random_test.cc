@@ -423,18 +423,11 @@ class RandomStream : public testing::TestWithParam<uint64_t> {
     const std::string expected = text(model_.range(r, model_.revision, model_.past.at(at)));
     ASSERT_EQ(expected, text(*got));
     // Reads the same range in slices, while commands are applied and physical compaction runs.
-    std::vector<KeyVersion> taken;
     while (!reader->step(1 + dice_.rng().below(3))) {
       if (dice_.rng().chance(1, 2)) step();
       if (dice_.rng().chance(1, 2)) store_.compact_step(3);
-      if (reader->streams()) {
-        for (KeyVersion& item : reader->take_items()) taken.push_back(std::move(item));
-      }
     }
-    RangeResult sliced = reader->finish();
-    for (KeyVersion& item : sliced.items) taken.push_back(std::move(item));
-    sliced.items = std::move(taken);
-    ASSERT_EQ(expected, text(sliced));
+    ASSERT_EQ(expected, text(reader->finish()));
   }
 
   void check_history(const Store& store) {

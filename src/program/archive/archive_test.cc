@@ -7,6 +7,8 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include "foundation/base/coding.h"
+#include "foundation/base/crc32c.h"
 #include "foundation/env/testing/memory_disk.h"
 #include "program/archive/archiver.h"
 #include "program/archive/full_backup.h"
@@ -118,6 +120,31 @@ TEST_F(Archive, EntriesThatGiveAnotherStateAreRefused) {
   cluster.log.back().digest.low ^= 1;
   ASSERT_TRUE(archiver->follow());
   EXPECT_THAT(refusal(Target::newest(files())), HasSubstr("do not give the state"));
+}
+
+TEST_F(Archive, AFileOfANewerFormatIsNotCalledDamaged) {
+  run(1);
+  std::string& file = bytes(files(FileName::Kind::Full).at(0));
+  constexpr size_t kFormatAt = 8;
+  constexpr size_t kChecksumAt = 44;
+  ++file[kFormatAt];
+  std::string checksum;
+  put_fixed32(checksum, crc32c(std::string_view(file).substr(0, kChecksumAt)));
+  file.replace(kChecksumAt, checksum.size(), checksum);
+  EXPECT_THAT(refusal(Target::newest(files())), HasSubstr("upgrade this program"));
+}
+
+TEST_F(Archive, EntriesOfAClusterThatIsReplacedDuringTheCopyAreNotKept) {
+  run(2);
+  const Files before = files();
+  put(10);
+  int calls = 0;
+  cluster.before_call = [&] {
+    if (++calls == 3) cluster.set_back(cluster.log.size() - 5);  // after the position and the first page
+    return Result<>();
+  };
+  EXPECT_THAT(archiver->follow().error().message, HasSubstr("was replaced"));
+  EXPECT_EQ(files(), before);
 }
 
 TEST_F(Archive, VerificationNamesAMissingFile) {
