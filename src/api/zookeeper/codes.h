@@ -111,10 +111,6 @@ std::optional<AddWatchMode> add_watch_mode(int32_t number);
 
 // Permission bits of an ACL.
 inline constexpr int32_t kPermRead = 1;
-inline constexpr int32_t kPermWrite = 2;
-inline constexpr int32_t kPermCreate = 4;
-inline constexpr int32_t kPermDelete = 8;
-inline constexpr int32_t kPermAdmin = 16;
 inline constexpr int32_t kPermAll = 31;
 
 // Flags of a create request.

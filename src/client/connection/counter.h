@@ -42,8 +42,6 @@ class Counter {
   // Reads the value. Errors: Invalid as above; otherwise those of Api::range.
   void value(Function<void(Result<int64_t>)> done) const;
 
-  const std::string& key() const { return key_; }
-
  private:
   struct Add {
     int64_t n = 0;

@@ -40,8 +40,6 @@ class Election {
   // The fencing token of a leadership. Tokens increase from leader to leader. Equal to Election.Rev() in Go.
   static Revision token(const Place& leadership) { return leadership.create_revision; }
 
-  const std::string& name() const { return name_; }
-
  private:
   Session& session_;
   const std::string name_;

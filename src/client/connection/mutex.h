@@ -32,8 +32,6 @@ class Mutex {
   // Mutex.Header().Revision in Go.
   static Revision token(const Place& lock) { return lock.granted; }
 
-  const std::string& name() const { return name_; }
-
  private:
   Session& session_;
   const std::string name_;

@@ -18,8 +18,6 @@ class Window {
  public:
   bool full(size_t max_messages, size_t max_bytes) const { return sent_.size() >= max_messages || bytes_ >= max_bytes; }
   bool empty() const { return sent_.empty(); }
-  size_t messages() const { return sent_.size(); }
-  size_t bytes() const { return bytes_; }
 
   // Requires: `last` is larger than in the call before.
   void add(Index last, size_t bytes) {

@@ -30,12 +30,7 @@ class RangeReader {
   // Like step(), and subtracts the cost from `left`.
   bool advance(size_t& left);
   ReadSize size() const;
-  bool done() const;
-  // take_items() returns the keys found since its last call, in order. It may be called before the end only if
-  // streams() is true, that is, if the range is in key order (RangeStream).
-  bool streams() const;
-  std::vector<KeyVersion> take_items();
-  // The whole result, except items already taken. Requires done().
+  // Requires that step() or advance() has returned true.
   RangeResult finish();
 
  private:

@@ -199,7 +199,7 @@ RangeResult Scan::finish() {
   CHECK(done_, "finish() needs a scan that is done");
   // A sorted scan has collected the whole range, and a transaction keeps the results of many scans.
   if (sorts_ && more_) items_.shrink_to_fit();
-  return {.items = take_items(), .count = count_.value_or(walked_), .more = more_, .revision = current_};
+  return {.items = std::exchange(items_, {}), .count = count_.value_or(walked_), .more = more_, .revision = current_};
 }
 
 }  // namespace witan::store

@@ -26,11 +26,8 @@ struct Scan {
   bool step(size_t budget) { return advance(budget); }
   // Like step(), and subtracts the cost from `left`.
   bool advance(size_t& left);
-  bool done() const { return done_; }
   ReadSize size() const;
-  bool streams() const { return !sorts_; }
   Revision at() const { return at_; }
-  std::vector<KeyVersion> take_items() { return std::exchange(items_, {}); }
   RangeResult finish();
 
  private:

@@ -110,9 +110,6 @@ bool RangeReader::advance(size_t& left) {
   return scan_->advance(left);
 }
 ReadSize RangeReader::size() const { return scan_->size(); }
-bool RangeReader::done() const { return scan_->done(); }
-bool RangeReader::streams() const { return scan_->streams(); }
-std::vector<KeyVersion> RangeReader::take_items() { return scan_->take_items(); }
 RangeResult RangeReader::finish() { return scan_->finish(); }
 
 // ---- History ------------------------------------------------------------------------------------

@@ -125,7 +125,6 @@ class Draft {
 
   // ---- The commit
   Urgency urgency() const { return std::max(least_urgency_, keeps_health_ ? Urgency::Health : Urgency::Ordinary); }
-  bool keeps_health() const { return urgency() >= Urgency::Health; }
   const std::vector<std::string>& notes() const { return notes_; }
   bool has_writes() const { return !writes_.empty(); }
   // Contains views into this draft.

@@ -16,7 +16,7 @@ constexpr Duration kRecentWrites = std::chrono::minutes(5);
 }  // namespace
 
 LogWriter::LogWriter(std::unique_ptr<wal::Log> log, env::Loop& loop, env::Worker& worker)
-    : log_(std::move(log)), loop_(loop), worker_(worker), bytes_(log_->bytes()) {}
+    : log_(std::move(log)), loop_(loop), worker_(worker) {}
 
 void LogWriter::write(raft::Persist persist) {
   queued_.push_back(std::move(persist));
@@ -31,7 +31,6 @@ void LogWriter::start() {
   struct Work {
     std::vector<raft::Persist> persists;
     Result<> result;
-    uint64_t bytes = 0;
     bool uses_disk = false;
     bool is_lost = false;
   };
@@ -51,7 +50,6 @@ void LogWriter::start() {
           if (!batches.back().empty()) work->uses_disk = true;
         }
         work->result = log->append(batches);
-        work->bytes = log->bytes();
         work->is_lost = work->uses_disk && !log->is_in_place() && !planted(Bug::LostDirectoryUnnoticed);
       },
       [this, work, begun = *busy_since_] {
@@ -61,7 +59,6 @@ void LogWriter::start() {
         if (work->uses_disk) count_write(begun);
         busy_since_.reset();
         if (!work->result) return fail_with(std::move(work->result.error()));
-        bytes_ = work->bytes;
         start();
         if (planted(Bug::AcknowledgeBeforeSync)) return;
         for (raft::Persist& persist : work->persists) durable_(std::move(persist));

@@ -50,11 +50,8 @@ class LogWriter {
   // Updates is_lost(), and then runs `done`.
   void check_for_loss(Task done);
   bool is_lost() const { return is_lost_; }
-  // Start of the write in progress; nullopt: there is none. Used to detect a disk that stalls.
-  std::optional<Instant> busy_since() const { return busy_since_; }
+  // The age of the write in progress; zero if there is none.
   Duration busy_for() const { return busy_since_ ? loop_.now() - *busy_since_ : Duration::zero(); }
-  // Size of the log on disk after the last completed write.
-  uint64_t bytes() const { return bytes_; }
   // Adds the metrics of the log. Called on the loop.
   void measure(env::MetricPage& page) const;
 
@@ -75,7 +72,6 @@ class LogWriter {
   bool is_lost_ = false;
   bool is_watching_ = false;
   env::Timer watch_timer_{loop_};
-  uint64_t bytes_ = 0;
   env::DurationHistogram writes_;  // durations of writes including their sync
   std::bitset<32> recent_;         // the last writes; a bit is set if the write was too slow for a healthy disk
   Instant last_write_;
