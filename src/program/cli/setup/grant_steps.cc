@@ -104,7 +104,7 @@ Result<GrantedCredentials> apply_grant(const AuthCalls& calls, const http::Consu
   if (plan.deletes_user) TRY(calls.delete_user(name));
   GrantedCredentials granted;
   if (plan.roles_of_user.empty()) return granted;
-  // Of two simultaneous grants of a new name, the later one must not replace the password of the earlier one.
+  // A simultaneous grant of the same new name must not have its password replaced.
   IssuedUser user{.name = name, .roles = plan.roles_of_user, .only_new = !state.users.contains(name)};
   if (plan.makes_context) {
     granted.password = user.password = fmt::format("{:016x}{:016x}", os::random_seed(), os::random_seed());
