@@ -10,6 +10,8 @@
 #include "foundation/os/input_file.h"
 #include "foundation/wire/json.h"
 #include "program/cli/consul_actions.h"
+#include "program/cli/terminal.h"
+#include "services/mesh/idle_settings.h"
 
 namespace witan::cli {
 namespace {
@@ -177,6 +179,8 @@ Result<int> consul_register(const ConsulClient& client, const GoFlags& flags, Hc
   for (const ServiceToSend& service : services) {
     TRY(in_context(fmt::format("Error registering service \"{}\"", service.name),
                    client.call("PUT", ConsulUrl("agent/service/register"), service.json)));
+    const std::string idle = mesh::idle_in_service(wire::JsonDocument(service.json).root());
+    if (!idle.empty()) print_error("Warning: " + idle);
     print_line("Registered service: " + service.name);
   }
   return 0;

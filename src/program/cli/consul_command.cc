@@ -242,6 +242,10 @@ std::string_view meant_consul_command(std::span<const std::string> words) {
 }
 
 int print_consul_usage(std::span<const std::string> words) {
+  if (words.size() >= 2 && words[0] == "connect" && words[1] == "envoy") {
+    print_error("Witan has no xDS for Envoy. `consul connect proxy` carries TCP, and has the flag -sidecar-for, too.");
+    return 1;
+  }
   std::string text = "Usage: consul COMMAND [-help] [flags] [arguments]\n\nWitan has these commands of Consul:\n";
   text += fmt::format("  {:31}Run a server or a client agent.\n", "agent");
   text += fmt::format("  {:31}Check configuration files.\n", "validate");

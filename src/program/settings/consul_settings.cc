@@ -12,6 +12,7 @@
 #include "program/settings/go_flags.h"
 #include "services/discovery/proxies.h"
 #include "services/mesh/config_entries.h"
+#include "services/mesh/idle_settings.h"
 #include "services/mesh/roots.h"
 
 namespace witan::config {
@@ -270,6 +271,8 @@ void merge_config_entries(AgentSettings& settings, const Document& document, con
     for (const Value& entry : field.items()) {
       if (const Result<> usable = document.read(entry, check_initial_entry)) {
         settings.options.mesh.initial_entries.push_back(json_of(entry));
+        const std::string idle = mesh::idle_in_config_entry(wire::JsonDocument(json_of(entry)).root());
+        if (!idle.empty()) settings.ignored_entries.push_back(fmt::format("{}: {}", document.place(entry), idle));
       } else {
         settings.ignored_entries.push_back(usable.error().message + "; the config entry is ignored");
       }

@@ -10,6 +10,7 @@
 
 #include "foundation/wire/json.h"
 #include "services/discovery/definitions.h"
+#include "services/mesh/idle_settings.h"
 #include "services/watches/watch.h"
 
 namespace witan::config {
@@ -73,6 +74,8 @@ Result<> read_file_service(const Document& document, Value service, FileDefiniti
   return document.read(service, [&](std::string_view json) -> Result<> {
     TRY(discovery::parse_service_registration(json));
     into.node.services.emplace_back(json);
+    const std::string idle = mesh::idle_in_service(wire::JsonDocument(json).root());
+    if (!idle.empty()) into.warnings.push_back(fmt::format("{}: {}", document.place(service), idle));
     return {};
   });
 }

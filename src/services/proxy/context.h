@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <functional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -11,6 +12,7 @@
 #include "foundation/base/rng.h"
 #include "foundation/env/network.h"
 #include "services/mesh/identity.h"
+#include "services/proxy/traffic.h"
 
 namespace witan::proxy {
 
@@ -29,6 +31,12 @@ struct Context {
     }
     if (++complaints <= kLinesPerSecond) log.warn("{}", line);
   }
+  // Logs a warning of mesh/idle_settings.h once.
+  void warn_of_idle(const std::string& warning) {
+    constexpr size_t kMostRemembered = 100;
+    if (idle_warnings.size() == kMostRemembered) idle_warnings.clear();
+    if (!warning.empty() && idle_warnings.insert(warning).second) log.warn("{}", warning);
+  }
 
   env::Loop& loop;
   env::Network& api;     // reaches `servers`
@@ -44,6 +52,8 @@ struct Context {
   Instant second_begin;
   size_t complaints = 0;
   TokenAfter token_after{};
+  Traffic traffic{};
+  std::set<std::string> idle_warnings{};  // that were logged
 };
 
 }  // namespace witan::proxy

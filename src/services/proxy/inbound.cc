@@ -4,16 +4,19 @@
 
 #include <fmt/format.h>
 
+#include "services/mesh/idle_settings.h"
+
 namespace witan::proxy {
 namespace {
 
 constexpr Limits kDefaultLimits{seconds(5), UINT32_MAX};
 
 // A missing entry has no limits.
-Follower::Handlers limits_reader(Limits& limits, std::string_view field) {
-  auto read = [&limits, field](const wire::Http1Answer& answer) -> Result<> {
+Follower::Handlers limits_reader(Context& context, Limits& limits, std::string_view field) {
+  auto read = [&context, &limits, field](const wire::Http1Answer& answer) -> Result<> {
     const wire::JsonDocument entry(answer.status == 200 ? answer.body : "{}");
     limits = Limits::read(field.empty() ? entry.root() : entry.root()[field]);
+    context.warn_of_idle(mesh::idle_in_config_entry(entry.root()));
     return {};
   };
   return {.on_answer = read, .accepts_missing = true};
@@ -32,9 +35,9 @@ Inbound::Inbound(Context& context, Function<void(const Error&)> on_failure)
            },
            [this] { drop_intentions(); }}),
       service_defaults_follower_(context, fmt::format("/v1/config/service-defaults/{}?", context.identity.service),
-                                 "the service-defaults", limits_reader(service_defaults_, "")),
+                                 "the service-defaults", limits_reader(context, service_defaults_, "")),
       proxy_defaults_follower_(context, "/v1/config/proxy-defaults/global?", "the proxy-defaults",
-                               limits_reader(proxy_defaults_, "Config")),
+                               limits_reader(context, proxy_defaults_, "Config")),
       retry_(context.loop) {}
 
 void Inbound::set_plan(const Plan& plan) {
@@ -110,24 +113,29 @@ void Inbound::accept(std::unique_ptr<env::Connection> connection) {
 
 void Inbound::admit(const std::string& source, std::unique_ptr<env::Connection> connection) {
   const std::string remote = connection->peer().remote;
+  TrafficCounts& counts = context_.traffic.of(Direction::In, source);
   if (const std::string denial = denial_of(source); !denial.empty()) {
+    ++counts.denials;
     return context_.complain(fmt::format("denied {} at {} by {}", source, remote, denial));
   }
   if (plan_.local.port == 0) {
+    ++counts.failed_connections;
     return context_.complain(fmt::format("refused {} at {}: {} has no port", source, remote, plan_.service));
   }
   const Limits limits = plan_.limits.or_else(service_defaults_).or_else(proxy_defaults_).or_else(kDefaultLimits);
   if (visits_.size() >= limits.max_inbound_connections) {
+    ++counts.failed_connections;
     return context_.complain(
         fmt::format("refused {} at {}: max_inbound_connections is {}", source, remote, limits.max_inbound_connections));
   }
   const uint64_t id = ++last_visit_;
-  visits_[id] = {source,
-                 std::make_unique<Tunnel>(context_.loop, std::move(connection), [this, id] { visits_.erase(id); })};
+  visits_[id] = {source, std::make_unique<Tunnel>(context_.loop, std::move(connection), counts,
+                                                  [this, id] { visits_.erase(id); })};
   context_.plain.connect(context_.loop, plan_.local, limits.local_connect_timeout, guard_.wrap([this, id](auto local) {
     const auto visit = visits_.find(id);
     if (visit == visits_.end()) return;
     if (local) return visit->second.tunnel->start(std::move(*local));
+    ++context_.traffic.of(Direction::In, visit->second.source).failed_dials;
     context_.complain("the local service does not answer: " + local.error().message);
     visits_.erase(visit);
   }));

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "foundation/wire/url.h"
+#include "services/mesh/idle_settings.h"
 
 namespace witan::proxy {
 namespace {
@@ -59,6 +60,7 @@ Function<void(const Error&)> Proxy::failure_handler(bool is_logged) {
 void Proxy::follow_registration(const std::string& id) {
   warning_check_.emplace(context_, id);
   const auto take = [this](const wire::Http1Answer& answer) -> Result<> {
+    context_.warn_of_idle(mesh::idle_in_service(wire::JsonDocument(answer.body).root()));
     return set_plan(TRY(read_plan(answer.body)));
   };
   registration_.emplace(context_, "/v1/agent/service/" + wire::url_encode(id) + '?', "the registration " + id,

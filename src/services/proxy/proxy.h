@@ -57,6 +57,7 @@ class Proxy {
   };
 
   Proxy(Environment environment, Options options, Handlers handlers);
+  void measure(env::MetricPage& page) const { context_.traffic.measure(page); }
 
  private:
   enum class Phase : uint8_t { WithoutCredentials, Starting, Started };

@@ -5,12 +5,16 @@
 
 namespace witan::proxy {
 
-Tunnel::Tunnel(env::Loop& loop, std::unique_ptr<env::Connection> first, Task on_end)
-    : on_end_(std::move(on_end)), timer_(loop) {
+Tunnel::Tunnel(env::Loop& loop, std::unique_ptr<env::Connection> first, TrafficCounts& counts, Task on_end)
+    : counts_(counts), on_end_(std::move(on_end)), timer_(loop) {
   first_.connection = std::move(first);
 }
 
+Tunnel::~Tunnel() { second_.connection != nullptr ? --counts_.open : ++counts_.failed_connections; }
+
 void Tunnel::start(std::unique_ptr<env::Connection> second) {
+  ++counts_.connections;
+  ++counts_.open;
   second_.connection = std::move(second);
   first_.connection->start(first_);
   second_.connection->start(second_);
@@ -18,6 +22,7 @@ void Tunnel::start(std::unique_ptr<env::Connection> second) {
 
 void Tunnel::Side::on_bytes(std::string_view bytes) {
   if (other.closed) return;
+  bytes_read += bytes.size();
   other.connection->write(Chain(bytes));
   if (other.connection->unsent() > kHighWater) connection->pause_reading(true);
 }

@@ -7,6 +7,7 @@
 #include "foundation/base/function.h"
 #include "foundation/env/network.h"
 #include "foundation/env/timer.h"
+#include "services/proxy/traffic.h"
 
 namespace witan::proxy {
 
@@ -18,12 +19,17 @@ class Tunnel {
   static constexpr size_t kHighWater = size_t{128} << 10;
 
   // Holds `first`, without reading it. `on_end` runs when both connections have ended, and should destroy the tunnel.
-  Tunnel(env::Loop& loop, std::unique_ptr<env::Connection> first, Task on_end);
+  // `counts` must outlive the tunnel, and takes `first` for the client.
+  Tunnel(env::Loop& loop, std::unique_ptr<env::Connection> first, TrafficCounts& counts, Task on_end);
+  ~Tunnel();
+  Tunnel(const Tunnel&) = delete;
+  Tunnel& operator=(const Tunnel&) = delete;
+
   void start(std::unique_ptr<env::Connection> second);
 
  private:
   struct Side final : env::ConnectionHandler {
-    Side(Tunnel& owner, Side& opposite) : tunnel(owner), other(opposite) {}
+    Side(Tunnel& owner, Side& opposite, uint64_t& counter) : tunnel(owner), other(opposite), bytes_read(counter) {}
 
     void on_bytes(std::string_view bytes) override;
     void on_drained() override;
@@ -32,6 +38,7 @@ class Tunnel {
 
     Tunnel& tunnel;
     Side& other;
+    uint64_t& bytes_read;
     std::unique_ptr<env::Connection> connection;
     bool input_ended = false;
     bool closed = false;
@@ -39,8 +46,9 @@ class Tunnel {
 
   void end_when_sent(const Side& side, Duration waited);
 
-  Side first_{*this, second_};
-  Side second_{*this, first_};
+  TrafficCounts& counts_;
+  Side first_{*this, second_, counts_.bytes_from_client};
+  Side second_{*this, first_, counts_.bytes_to_client};
   Task on_end_;
   env::Timer timer_;
 };

@@ -62,7 +62,8 @@ void Upstream::listen() {
   if (listener_ || context_.loop.now() < next_listen_) return;
   const auto accept = [this](std::unique_ptr<env::Connection> connection) {
     const uint64_t id = ++last_tunnel_;
-    tunnels_[id] = std::make_unique<Tunnel>(context_.loop, std::move(connection), [this, id] { tunnels_.erase(id); });
+    tunnels_[id] =
+        std::make_unique<Tunnel>(context_.loop, std::move(connection), counts_, [this, id] { tunnels_.erase(id); });
     dial({id});
   };
   std::vector<env::AcceptTarget> targets;
@@ -77,14 +78,20 @@ void Upstream::listen() {
   context_.log.info("offering {} on {}", plan_.text(), listener_->local().text());
 }
 
-// Requires a target. Takes turns among the instances without a recent failure.
-const Target& Upstream::next_target() {
-  const Instant now = context_.loop.now();
-  for (size_t left = failed_until_.empty() ? 0 : targets_.size(); left > 0; --left, ++turn_) {
-    const auto failed = failed_until_.find(targets_[turn_ % targets_.size()].address.text());
-    if (failed == failed_until_.end() || failed->second <= now) break;
+// Takes turns among the instances without a recent failure. The list may have changed since the attempt began.
+const Target* Upstream::next_target(const Attempt& attempt) {
+  const Target* last_resort = nullptr;
+  for (size_t left = targets_.size(); left > 0; --left) {
+    const Target& target = targets_[turn_++ % targets_.size()];
+    if (failed_until_.empty() && attempt.tried.empty()) return &target;
+    const std::string address = target.address.text();
+    if (std::ranges::count(attempt.tried, address) > 0) continue;
+    const auto failed = failed_until_.find(address);
+    if (failed == failed_until_.end() || failed->second <= context_.loop.now()) return &target;
+    if (last_resort == nullptr) last_resort = &target;
   }
-  return targets_[turn_++ % targets_.size()];
+  ++turn_;  // so that the failed instances take turns, too
+  return last_resort;
 }
 
 Result<> Upstream::check_identity(const env::PeerInfo& peer, const Target& target) const {
@@ -97,7 +104,8 @@ Result<> Upstream::check_identity(const env::PeerInfo& peer, const Target& targe
 
 // No byte of the client is read before an instance has proven its identity, so another instance can take over.
 void Upstream::dial(Attempt attempt) {
-  if (attempt.failures >= std::min(targets_.size(), kMaxAttempts)) {
+  const Target* const next = attempt.tried.size() < kMaxAttempts ? next_target(attempt) : nullptr;
+  if (next == nullptr) {
     if (targets_.empty()) {
       context_.complain(
           problem_.empty() ? plan_.text() + " has no healthy instance in the mesh that this token may read" : problem_);
@@ -105,13 +113,15 @@ void Upstream::dial(Attempt attempt) {
     tunnels_.erase(attempt.tunnel);
     return;
   }
-  const Target target = next_target();
-  auto done = [this, attempt, target](Result<std::unique_ptr<env::Connection>> made) {
+  const Target target = *next;
+  auto done = [this, attempt = std::move(attempt), target](Result<std::unique_ptr<env::Connection>> made) mutable {
     const Result<> usable = made ? check_identity((*made)->peer(), target) : made.error();
     if (usable) return tunnels_.at(attempt.tunnel)->start(std::move(*made));
     context_.complain(fmt::format("cannot use an instance of {}: {}", plan_.text(), usable.error().message));
     failed_until_[target.address.text()] = context_.loop.now() + kPenalty;
-    dial({attempt.tunnel, attempt.failures + 1});
+    ++counts_.failed_dials;
+    attempt.tried.push_back(target.address.text());
+    dial(std::move(attempt));
   };
   // On a long way, the window of a trunk would limit the rate, and one lost packet would stall all its connections.
   if (target.datacenter == context_.identity.datacenter) return dialer_.connect(target.address, std::move(done));

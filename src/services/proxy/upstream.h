@@ -30,17 +30,19 @@ class Upstream {
  private:
   struct Attempt {
     uint64_t tunnel = 0;
-    size_t failures = 0;
+    std::vector<std::string> tried{};  // the addresses that have failed
   };
 
   Result<> take_targets(const wire::Http1Answer& answer);
   void listen();
-  const Target& next_target();
+  // Returns null if the attempt has tried every instance.
+  const Target* next_target(const Attempt& attempt);
   void dial(Attempt attempt);
   Result<> check_identity(const env::PeerInfo& peer, const Target& target) const;
 
   Context& context_;
   UpstreamPlan plan_;
+  TrafficCounts& counts_ = context_.traffic.of(Direction::Out, plan_.text());
   Function<void(const Error&)> on_failure_;
   std::vector<Target> targets_;
   std::string problem_;  // of the last read of the instances

@@ -9,7 +9,7 @@ namespace witan::cli {
 
 inline constexpr std::string_view kProxyFlags =
     "sidecar-for=ID proxy-id=ID service=NAME upstream=NAME:PORT listen=HOST:PORT service-addr=HOST:PORT register "
-    "register-id=SUFFIX keep-trying log-level=LEVEL log-json";
+    "register-id=SUFFIX keep-trying metrics-listen=HOST:PORT log-level=LEVEL log-json";
 inline constexpr std::string_view kProxyHelp = R"(Carry the TCP connections of a service over mutual TLS.
 
   witan proxy -sidecar-for web                  as the sidecar that was registered with the instance web
@@ -18,6 +18,7 @@ inline constexpr std::string_view kProxyHelp = R"(Carry the TCP connections of a
 
 -upstream may be repeated, and has the form [query:]NAME[@DATACENTER]:[HOST:]PORT.
 -keep-trying waits instead of failing while a right, the registration or quota is missing at the start.
+-metrics-listen serves the counts of connections and bytes at /metrics, without TLS.
 -http-addr may list several addresses, separated by commas.)";
 
 Result<int> consul_connect_proxy(const ConsulClient& client, const GoFlags& flags);

@@ -4,6 +4,8 @@
 #include "foundation/os/input_file.h"
 #include "foundation/wire/json.h"
 #include "program/cli/mesh/actions.h"
+#include "program/cli/terminal.h"
+#include "services/mesh/idle_settings.h"
 
 namespace witan::cli {
 namespace {
@@ -42,6 +44,7 @@ Result<int> consul_config_write(const ConsulClient& client, const GoFlags& flags
   const bool written = TRY(in_context("Error writing config entry " + name,
                                       client.change("PUT", with_cas(ConsulUrl("config"), flags), json)));
   if (!written) return fail(Code::Refused, "Config entry not updated: " + name);
+  if (const std::string idle = mesh::idle_in_config_entry(entry.root()); !idle.empty()) print_error("Warning: " + idle);
   return print_line("Config entry written: " + name);
 }
 

@@ -16,6 +16,7 @@
 #include "foundation/os/signals.h"
 #include "program/cli/mesh/actions.h"
 #include "program/cli/mesh/proxy_registration.h"
+#include "program/cli/metrics_port.h"
 #include "services/proxy/proxy.h"
 
 namespace witan::cli {
@@ -72,7 +73,7 @@ Result<proxy::Options> proxy_options(const ConsulClient& client, const GoFlags& 
 }
 
 Result<> run_proxy(const ConsulClient& client, proxy::Options options, std::optional<ProxyRegistration>& registration,
-                   LogSink& sink) {
+                   const std::string& metrics_address, LogSink& sink) {
   // A reader may stall for a minute after both ends have closed, without losing the last bytes.
   os::Network plain({.linger = seconds(60),
                      .max_discarded = size_t{1} << 20,
@@ -107,6 +108,8 @@ Result<> run_proxy(const ConsulClient& client, proxy::Options options, std::opti
   };
   const proxy::Proxy running({loop, api, plain, secure, shared, use, {&sink, "proxy"}}, std::move(options),
                              {on_fatal, on_started});
+  MetricsPort metrics(loop, [&running](env::MetricPage& page) { running.measure(page); });
+  if (!metrics_address.empty()) TRY(in_context("-metrics-listen", metrics.open(for_api, metrics_address)));
   const os::Signals signals(loop, [&](int /*number*/) { loop.stop(); });
   loop.run();
   const Result<> left = registration ? in_context("Error deregistering the proxy", registration->finish()) : Result<>();
@@ -129,7 +132,7 @@ Result<int> consul_connect_proxy(const ConsulClient& client, const GoFlags& flag
     if (options.keeps_trying) registration->keep_trying();
     options.registered_as = registration->id();
   }
-  TRY(run_proxy(client, std::move(options), registration, *sink));
+  TRY(run_proxy(client, std::move(options), registration, flags.text("metrics-listen"), *sink));
   return 0;
 }
 

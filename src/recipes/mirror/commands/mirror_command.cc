@@ -9,7 +9,6 @@
 #include "client/connection/pager.h"
 #include "client/connection/reporter.h"
 #include "client/library/client_config.h"
-#include "core/serving/http_server.h"
 #include "foundation/os/address_order.h"
 #include "foundation/os/log.h"
 #include "foundation/os/loop.h"
@@ -21,6 +20,7 @@
 #include "program/cli/actions.h"
 #include "program/cli/connection_advice.h"
 #include "program/cli/keep_trying.h"
+#include "program/cli/metrics_port.h"
 #include "program/cli/terminal.h"
 #include "recipes/mirror/cautions.h"
 #include "recipes/mirror/commands/mirror_report.h"
@@ -62,35 +62,6 @@ struct MirrorEnd {
   std::optional<os::ClientNetwork> network;
   std::optional<client::Channel> channel;
   std::optional<client::Api> api;
-};
-
-class MetricsPort final : private api::HttpHandler {
- public:
-  MetricsPort(env::Loop& loop, const mirror::Mirror& mirror) : loop_(loop), mirror_(mirror), http_(loop, *this, {}) {}
-
-  Result<> open(env::Network& network, const std::string& address) {
-    std::vector<env::AcceptTarget> targets;
-    targets.push_back(
-        {&loop_, [this](std::unique_ptr<env::Connection> connection) { http_.accept(std::move(connection)); }});
-    const env::Address parsed = TRY(env::parse_address(address));
-    listener_ = TRY(network.listen(parsed, std::move(targets)));
-    return {};
-  }
-
- private:
-  void on_request(api::HttpKey key, const wire::Http1Request& request) override {
-    env::MetricPage page;
-    mirror_.measure(page);
-    const bool found = request.target == "/metrics";
-    http_.answer(key, {.status = found ? 200U : 404U,
-                       .content_type = "text/plain; version=0.0.4; charset=utf-8",
-                       .body = found ? page.text() : "the metrics are at /metrics\n"});
-  }
-
-  env::Loop& loop_;
-  const mirror::Mirror& mirror_;
-  api::HttpServer http_;
-  std::unique_ptr<env::Listener> listener_;
 };
 
 Result<Connection> destination_of(const Arguments& arguments) {
@@ -187,7 +158,8 @@ Result<mirror::Progress> MirrorProcess::run_mirror(mirror::Mode mode) {
                        client::Reporter::Handlers{[&running] { return running->is_failing(); }, on_denied});
     }
     if (!arguments_.has("--metrics-listen")) return;
-    const Result<> listens = metrics.emplace(loop_, *running).open(network_, arguments_.text("--metrics-listen"));
+    metrics.emplace(loop_, [&running](env::MetricPage& page) { running->measure(page); });
+    const Result<> listens = metrics->open(network_, arguments_.text("--metrics-listen"));
     if (!listens) end(listens);
   });
   // The end of the session lets the next mirror take over at once.
