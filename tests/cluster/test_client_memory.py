@@ -2,6 +2,7 @@
 
 import contextlib
 import socket
+from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 import pytest
@@ -41,6 +42,17 @@ def test_small_member_lends_its_free_memory_to_watches_and_listings(tmp_path):
                 etcd.put(b"/consul/many/%d" % number, bytes(512 << 10))
             watch(session, "cache", 10_000)
             assert len(server.get("/v1/kv/many?recurse").json) == 100
+
+
+def test_streamed_lists_wait_for_memory(tmp_path):
+    with consul_server.cluster(1, tmp_path, "--client-memory", "16MiB") as cluster, Client(cluster[0].endpoint) as etcd:
+        for first in range(0, 10_000, 100):
+            puts = [{"request_put": {"key": b"/p/%05d" % n, "value": bytes(400)}} for n in range(first, first + 100)]
+            etcd.call("Txn", success=puts)
+        stream = etcd.channel.unary_stream("/etcdserverpb.KV/RangeStream")
+        calls = [stream(b"\x0a\x03/p/\x12\x03/p0", timeout=120) for _ in range(40)]
+        with ThreadPoolExecutor(len(calls)) as pool:
+            assert min(pool.map(lambda call: sum(map(len, call)), calls)) > 10_000 * 400
 
 
 def test_path_that_many_clients_watch_counts_once(tmp_path):

@@ -12,6 +12,7 @@
 #include "api/etcd/lower.h"
 #include "api/etcd/request.h"
 #include "foundation/base/coding.h"
+#include "foundation/base/guard.h"
 #include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
@@ -162,7 +163,7 @@ namespace {
 
 // Reads a range in chunks, all at the revision of the first chunk. As in etcd, the first chunk has ten keys, and later
 // ones are doubled or halved to stay near the request limit. The next chunk is read only after the client has taken
-// enough of the earlier ones.
+// enough of the earlier ones. Each chunk waits for its memory as a Range does (core P5).
 class RangeStream final : public StreamHandler {
  public:
   RangeStream(Service& service, CallKey call) : service_(service), call_(call) {}
@@ -197,7 +198,7 @@ class RangeStream final : public StreamHandler {
     request.limit = request_.count_only ? 0 : std::min(chunk_, left_);
     request.sort_order = 0;
     service_.client().read(service_.caller(call_), lower(request), consistency,
-                           [&service = service_, call = call_](auto answer) {
+                           {.wanted = guard_.watch(), .placed = {}}, [&service = service_, call = call_](auto answer) {
                              auto* self = static_cast<RangeStream*>(service.transport().handler(call));
                              if (self != nullptr) self->on_chunk(answer);
                            });
@@ -207,7 +208,7 @@ class RangeStream final : public StreamHandler {
     const node::Done* done = service_.settle(call_, answer);
     if (done == nullptr) return;
     const auto& result = std::get<store::RangeResult>(done->reply.result);
-    if (!service_.reserve(call_, memory_of_keys(result.items, !request_.keys_only))) return;
+    if (!service_.reserve(call_, memory_of_keys(result.items, !request_.keys_only), done->memory)) return;
     if (revision_.value == 0) {
       revision_ = result.revision;
       count_ = result.count;
@@ -264,6 +265,7 @@ class RangeStream final : public StreamHandler {
   int64_t left_ = 0;
   int64_t count_ = 0;         // number of keys in the range at the first chunk
   store::Revision revision_;  // revision of the first chunk; 0 before it
+  Guard guard_;
 };
 
 }  // namespace

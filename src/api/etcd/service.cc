@@ -44,10 +44,11 @@ void Service::send(CallKey call, const google::protobuf::MessageLite& message) {
   transport_.send(call, std::move(bytes));
 }
 
-bool Service::reserve(CallKey call, size_t bytes) {
+bool Service::reserve(CallKey call, size_t bytes, const env::Reservation& reserved) {
   if (bytes <= env::MemoryBudget::kSmall) return true;
-  env::MemoryShare share(options_.memory);
-  const bool fits = share.resize(bytes);
+  env::MemoryShare share(options_.memory, env::MemoryUse::Answers);
+  if (reserved != nullptr) share.take(*reserved);
+  const bool fits = share.grow_to(bytes);
   fits ? transport_.hold(call, share) : fail(call, Error::NoAnswerMemory);
   return fits;
 }

@@ -70,8 +70,8 @@ class Service {
   void send(CallKey call, const google::protobuf::MessageLite& message);
 
   // Reserves the memory of a message that is sent in this turn. Without enough memory, fails the call and returns
-  // false.
-  bool reserve(CallKey call, size_t bytes);
+  // false. `reserved` is the memory for which the read has waited, if any.
+  bool reserve(CallKey call, size_t bytes, const env::Reservation& reserved = {});
 
   // Parses `message` into `out`. If `message` is malformed, fails the call and returns false.
   bool parse(CallKey call, std::string_view message, google::protobuf::MessageLite& out);
