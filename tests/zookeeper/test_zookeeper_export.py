@@ -5,6 +5,7 @@ import pathlib
 import shutil
 
 import pytest
+from kazoo.security import make_digest_acl
 from test_zookeeper_import import Life, answers, assert_serves, connect, read, set_quota, target
 
 import client
@@ -98,6 +99,13 @@ def test_losses_are_listed_and_files_of_zookeeper_are_not_replaced(make_zookeepe
     notes = "".join(export(tmp_path / "out", "--backup", tmp_path / "backup")["notes"])
     assert all(words in notes for words in ("such as plain, second", "such as /leased", "-Djute.maxbuffer=120"))
     assert "move that folder away" in witan("export", "zookeeper", tmp_path / "out", endpoints=member.endpoint, code=1)
+
+
+def test_user_whose_acls_have_different_passwords_is_named(recommended):
+    client = recommended.operator.kazoo()
+    for path, user, password in (("/a", "shop", "old"), ("/b", "shop", "new"), ("/c", "one", "x"), ("/d", "one", "x")):
+        client.create(path, acl=[make_digest_acl(user, password, all=True)])
+    assert "the ACLs of digest:shop have different passwords" in recommended.operator.run("witan export zookeeper out")
 
 
 def test_member_refuses_its_old_data_beside_an_export_until_a_new_import(tmp_path):

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <iterator>
+#include <map>
 #include <set>
 #include <string>
 #include <string_view>
@@ -13,20 +14,42 @@
 #include "foundation/base/printable.h"
 
 namespace witan::migrate::zookeeper {
+namespace {
 
-std::string names_in_acls(const Imported& tree, std::initializer_list<std::string_view> schemes) {
+std::string join_first_names(const std::set<std::string>& names) {
   constexpr ptrdiff_t kMostNames = 50;
-  std::set<std::string> names;
-  for (const AclList& list : tree.acls) {
-    for (const Acl& entry : list) {
-      if (std::ranges::count(schemes, entry.scheme) == 0) continue;
-      const std::string name = entry.scheme == "digest" ? entry.id.substr(0, entry.id.find(':')) : entry.id;
-      names.insert(entry.scheme + ':' + printable(name));
-    }
-  }
   if (std::ssize(names) <= kMostNames) return fmt::format("{}", fmt::join(names, ", "));
   return fmt::format("{} and {} more", fmt::join(names.begin(), std::next(names.begin(), kMostNames), ", "),
                      std::ssize(names) - kMostNames);
+}
+
+std::string name_of_entry(const Acl& entry) {
+  return entry.scheme + ':' + printable(entry.scheme == "digest" ? entry.id.substr(0, entry.id.find(':')) : entry.id);
+}
+
+}  // namespace
+
+std::string names_in_acls(const Imported& tree, std::initializer_list<std::string_view> schemes) {
+  std::set<std::string> names;
+  for (const AclList& list : tree.acls) {
+    for (const Acl& entry : list) {
+      if (std::ranges::count(schemes, entry.scheme) > 0) names.insert(name_of_entry(entry));
+    }
+  }
+  return join_first_names(names);
+}
+
+std::string users_with_several_digests(const Imported& tree) {
+  std::map<std::string, std::string> first_ids;  // by name
+  std::set<std::string> names;
+  for (const AclList& list : tree.acls) {
+    for (const Acl& entry : list) {
+      if (entry.scheme != "digest") continue;
+      const auto first = first_ids.try_emplace(name_of_entry(entry), entry.id).first;
+      if (first->second != entry.id) names.insert(first->first);
+    }
+  }
+  return join_first_names(names);
 }
 
 }  // namespace witan::migrate::zookeeper

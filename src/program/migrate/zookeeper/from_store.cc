@@ -152,6 +152,12 @@ class StoreWalk {
           "password was renewed since, for the ACLs of " +
           names);
     }
+    if (const std::string names = users_with_several_digests(tree_); !names.empty()) {
+      notes.push_back(fmt::format(
+          "needed: several logins, because the ACLs of {} have different passwords; for a client with one login, set "
+          "those ACLs again in ZooKeeper as its super user",
+          names));
+    }
     if (const std::string names = names_in_acls(tree_, {"sasl", "x509"}); !names.empty())
       notes.push_back("needed: a login by exactly that scheme and name, for the ACLs of " + names);
   }
