@@ -154,7 +154,7 @@ class Server::Impl final : public HttpHandler, private discovery::ViewObserver {
     if (http.method != "GET" && http.method != "HEAD") request.author.requester = http_.requester(key);
     const bool may_block = request.target.has("index") || request.target.has("hash") || route.internal;
     if (!may_block) http_.time(key, http.method == "GET" ? read_times_ : write_times_);
-    if (gate_.access().audits()) request.credentials.remote = http_.remote(key);
+    if (gate_.access().records()) request.credentials.remote = http_.remote(key);
     if (gate_.access().audits()) request.credentials.names = names_in_request(route, request);
     if (const Result<> allowed = is_for_acls ? check_origin(http, http_.peer(key)) : Result<>(); !allowed) {
       return conclude(key, route, request, allowed.error());
@@ -227,7 +227,7 @@ class Server::Impl final : public HttpHandler, private discovery::ViewObserver {
       const auto waiting = at_gate_.find(key.connection);
       if (waiting == at_gate_.end() || waiting->second != key) return;
       at_gate_.erase(waiting);
-      if (gate_.access().audits()) judged.credentials.known_as = judged.clearance.subject;
+      if (gate_.access().records()) judged.credentials.known_as = judged.clearance.subject;
       verdict ? prepare(key, route, std::move(judged)) : conclude(key, route, judged, verdict.error());
     });
   }

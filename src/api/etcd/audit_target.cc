@@ -29,6 +29,12 @@ std::string range_target_of(std::string_view key, std::string_view end) {
   return auth::describe_names({key, end == std::string_view("\0", 1) ? "" : end});
 }
 
+template <class Request>
+std::string range_target_in(std::string_view message) {
+  Request request;
+  return decode(message, request) ? range_target_of(request.key, request.range_end) : std::string();
+}
+
 struct KeysOfTxn {
   void add(const TxnRequest& txn) {
     for (const CompareRequest& compare : txn.compares)
@@ -108,10 +114,8 @@ AuditTarget audit_target_of(const Method& method, std::string_view message) {
   if (handler == maintenance_alarm) return alarm_target_of(message);
   if (handler == history_undo) return undo_target_of(message);
   if (handler == archive_note) return {};
-  if (handler == kv_range || handler == kv_delete_range || method.open == kv_range_stream) {
-    const auto request = parsed_or_empty<etcdserverpb::DeleteRangeRequest>(message);  // a Range begins alike
-    return {range_target_of(request.key(), request.range_end())};
-  }
+  if (handler == kv_range || method.open == kv_range_stream) return {range_target_in<RangeRequest>(message)};
+  if (handler == kv_delete_range) return {range_target_in<DeleteRequest>(message)};
   if (handler == kv_compact)
     return {std::to_string(parsed_or_empty<etcdserverpb::CompactionRequest>(message).revision())};
   if (handler == auth_role_grant_permission) return {grant_target_of(message)};

@@ -67,6 +67,7 @@ class Transport {
   // The caller (core/auth/judge.h) and its address. Valid until the next call of a function that is not const.
   virtual std::string_view subject(CallKey /*call*/) const { return {}; }
   virtual std::string_view remote(CallKey /*call*/) const { return {}; }
+  virtual bool has_tls(CallKey /*call*/) const { return false; }
   // The caller as a trial of access control judges it.
   virtual auth::TriedCaller tried_caller(CallKey /*call*/) { return {}; }
   // Keeps a login that got no token with the connection of the call; see EarlyLogin.

@@ -55,7 +55,7 @@ std::optional<Error> Callers::admit(wire::StreamId stream, const Method& method,
   if (!access_.enabled()) return std::nullopt;
   const std::optional<Error> refusal = judge(call, metadata);
   // The line of a denial needs the target, which is in the request.
-  if (!access_.audits() || method.unary == nullptr || refusal == Error::UserRate) return refusal;
+  if (!access_.records() || method.unary == nullptr || refusal == Error::UserRate) return refusal;
   call.refusal = refusal;
   return std::nullopt;
 }
@@ -122,7 +122,7 @@ void Callers::keep_login(const AccessControl::Login& login) {
 }
 
 std::optional<Error> Callers::on_request(wire::StreamId stream, std::string_view message) {
-  const auto found = access_.audits() ? open_.find(stream.value) : open_.end();
+  const auto found = access_.records() ? open_.find(stream.value) : open_.end();
   if (found == open_.end()) return std::nullopt;
   Open& call = found->second;
   if (!call.target) {
@@ -146,7 +146,7 @@ Status Callers::end(wire::StreamId stream, const Status& status) {
     if (status.code == wire::GrpcStatus::Unknown) shown.code = status.code;
   }
   const auto node = open_.extract(stream.value);
-  if (node.empty() || !access_.audits()) return shown;
+  if (node.empty() || !access_.records()) return shown;
   const Open& call = node.mapped();
   using Outcome = AuditRecord::Outcome;
   const bool denied = lacks_right || status.text == text_of(Error::InvalidAuthToken) ||
@@ -154,8 +154,11 @@ Status Callers::end(wire::StreamId stream, const Status& status) {
   const Outcome outcome = denied                                ? Outcome::Denied
                           : status.code == wire::GrpcStatus::Ok ? Outcome::Done
                                                                 : Outcome::Failed;
-  if (denied || call.audited)
-    access_.audit({"etcd", name_of(*call.method), call.subject, peer_.remote, call.target.value_or(""), outcome});
+  if (denied || (call.audited && access_.audits())) {
+    const std::string_view reason = lacks_right ? std::string_view() : status.text;
+    access_.audit(
+        {"etcd", name_of(*call.method), call.subject, peer_.remote, call.target.value_or(""), outcome, reason});
+  }
   return shown;
 }
 

@@ -22,6 +22,18 @@ std::vector<std::string> stored_urls(const Service& service, std::vector<std::st
   return urls;
 }
 
+// Clients such as Patroni continue at the listed URLs with their credentials. A port that accepts both forms has
+// published http://, so a member without an https:// URL is listed with that scheme at the same port.
+void keep_tls(std::vector<node::MemberInfo>& members) {
+  const auto is_plain = [](const std::string& url) { return url.starts_with("http://"); };
+  for (node::MemberInfo& member : members) {
+    if (!std::ranges::all_of(member.client_urls, is_plain)) std::erase_if(member.client_urls, is_plain);
+    for (std::string& url : member.client_urls) {
+      if (is_plain(url)) url.insert(url.find(':'), "s");
+    }
+  }
+}
+
 void put_member(const Service& service, const node::MemberInfo& info, etcdserverpb::Member& out) {
   out.set_id(info.id.value);
   out.set_name(info.name);
@@ -31,7 +43,8 @@ void put_member(const Service& service, const node::MemberInfo& info, etcdserver
 }
 
 template <class Response>
-Response response_of(const Service& service, const std::vector<node::MemberInfo>& members, uint64_t term) {
+Response response_of(Service& service, CallKey call, std::vector<node::MemberInfo> members, uint64_t term) {
+  if (service.transport().has_tls(call)) keep_tls(members);
   Response response;
   fill(*response.mutable_header(), service.header(store::Revision(0), term));
   for (const node::MemberInfo& member : members) put_member(service, member, *response.add_members());
@@ -44,7 +57,7 @@ void change(Service& service, CallKey call, node::MemberChange what) {
       service.writer(call), std::move(what),
       [&service, call](const std::expected<node::MembersChanged, node::MemberFailure>& result) {
         if (!result) return service.fail(call, status_of(result.error()));
-        service.reply(call, response_of<Response>(service, result->members, result->term));
+        service.reply(call, response_of<Response>(service, call, result->members, result->term));
       });
 }
 
@@ -76,7 +89,7 @@ void list_members(Service& service, CallKey call, std::string_view message, std:
     if (!answer) return service.fail(call, status_of(answer.error()));
     add_lasting_urls(*answer, names);
     const uint64_t term = service.client().view().term;
-    service.reply(call, response_of<etcdserverpb::MemberListResponse>(service, *answer, term));
+    service.reply(call, response_of<etcdserverpb::MemberListResponse>(service, call, std::move(*answer), term));
   });
 }
 
@@ -92,7 +105,7 @@ void cluster_member_add(Service& service, CallKey call, std::string_view message
       node::AddMember{.peer_urls = stored_urls(service, std::move(*urls)), .learner = request.islearner()},
       [&service, call](const std::expected<node::MembersChanged, node::MemberFailure>& result) {
         if (!result) return service.fail(call, status_of(result.error()));
-        auto response = response_of<etcdserverpb::MemberAddResponse>(service, result->members, result->term);
+        auto response = response_of<etcdserverpb::MemberAddResponse>(service, call, result->members, result->term);
         const auto it = std::ranges::find(result->members, result->subject, &node::MemberInfo::id);
         if (it != result->members.end()) put_member(service, *it, *response.mutable_member());
         service.reply(call, response);

@@ -67,6 +67,7 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   bool has_invalid_token(wire::StreamId stream) const { return callers_.has_invalid_token(stream); }
   node::Requester requester(wire::StreamId stream);
   std::string_view remote() const { return socket_->peer().remote; }
+  bool has_tls() const { return socket_->peer().encrypted; }
 
   // Writes the session's output to the socket.
   void flush();

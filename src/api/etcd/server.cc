@@ -77,6 +77,10 @@ std::string_view Server::remote(CallKey call) const {
   const Connection* c = find(call);
   return c == nullptr ? std::string_view() : c->remote();
 }
+bool Server::has_tls(CallKey call) const {
+  const Connection* c = find(call);
+  return c != nullptr && c->has_tls();
+}
 auth::TriedCaller Server::tried_caller(CallKey call) {
   Connection* c = connections_.find(call.connection);
   return c == nullptr ? auth::TriedCaller{.subject = std::string(auth::kMemberSubject)}

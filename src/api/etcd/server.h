@@ -58,6 +58,7 @@ class Server final : public FrontEnd, public Transport, public node::ChangeListe
   void pause_reading(CallKey call, bool paused) override;
   std::string_view subject(CallKey call) const override;
   std::string_view remote(CallKey call) const override;
+  bool has_tls(CallKey call) const override;
   auth::TriedCaller tried_caller(CallKey call) override;
   void keep_login(CallKey call, const AccessControl::Login& login) override;
   void set_audit_target(CallKey call, std::string_view target) override;

@@ -196,7 +196,7 @@ void Requests::audit(std::string_view operation, std::string_view target, ErrorC
 }
 
 void Requests::audit(const Slot& slot, ErrorCode error) const {
-  if (context_.access.audits()) audit(audit_name(slot.form.op), slot.path, error);
+  if (context_.access.records()) audit(audit_name(slot.form.op), slot.path, error);
 }
 
 // Fails a multi or multiRead that does not fit into one command, and then returns false.
@@ -231,7 +231,7 @@ void Requests::handle(Number number, const MultiRequest& request) {
 }
 
 void Requests::propose(Number number, const store::ZnodeTxn& txn) {
-  if (context_.access.audits()) replies_.waiting(number)->path = paths_of(txn);
+  if (context_.access.records()) replies_.waiting(number)->path = paths_of(txn);
   node::Caller writer = caller();
   writer.requester = source_.requester();
   writer.expects_denial = replies_.waiting(number)->barrier;
@@ -287,7 +287,7 @@ void Requests::read_all(Number number, const store::ZnodeReads& reads) {
   for (size_t i = 0; i < reads.reads.size(); ++i) {
     if (reads.reads[i].path == store::kConfigZnode) slot->configs.push_back(i);
   }
-  if (context_.access.audits() && !slot->watch) {
+  if (context_.access.records() && !slot->watch) {
     for (const store::ZnodeRead& read : reads.reads) add_target(slot->path, read.path);
   }
   node::LongRead how;
@@ -324,7 +324,7 @@ void Requests::on_read(Number number, node::Answer<node::Done> answer) {
     return replies_.cut(number);
   }
   const auto is_denied = [](const auto& item) { return item.reason == store::Reason::PermissionDenied; };
-  if (context_.access.audits() && std::ranges::any_of(result->items, is_denied)) audit(*slot, ErrorCode::NoAuth);
+  if (context_.access.records() && std::ranges::any_of(result->items, is_denied)) audit(*slot, ErrorCode::NoAuth);
   std::unique_ptr<env::MemoryShare> share;
   if (const size_t memory = memory_of_reply(*result); is_long || memory > env::MemoryBudget::kSmall) {
     share = std::make_unique<env::MemoryShare>(context_.options.memory, env::MemoryUse::Answers);

@@ -136,7 +136,10 @@ void ZnodeReader::Progress::begin(const ZnodeRead& read) {
   const Znode znode = find_znode(tables, read.path);
   const uint32_t needed = read.query == ZnodeQuery::Acl ? perm::kRead | perm::kAdmin : perm::kRead;
   const bool has_right = rights == nullptr || may_see(*rights, read.path, part_of(read.query));
-  if (has_right && !znode.exists) {
+  // ClickHouse asks for the features of its own server, and ends its session at any answer but these data or NoNode.
+  const bool is_probe =
+      read.query == ZnodeQuery::Data && (read.path == "/keeper/feature_flags" || read.path == "/keeper/api_version");
+  if (has_right ? !znode.exists : is_probe) {
     item().reason = Reason::ZnodeNotFound;
   } else if (!has_right || !acl_allows(rights.get(), principals, needed, znode.row.acl)) {
     item().reason = Reason::PermissionDenied;

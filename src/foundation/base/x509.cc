@@ -92,6 +92,9 @@ Result<> add_hosts(Subject& subject, const std::vector<std::string>& hosts) {
     if (!is_name && (address == nullptr || host.find_first_not_of("0123456789abcdefABCDEF:.") != std::string::npos)) {
       return fail(Code::Invalid, fmt::format("'{}' is not a host name or an IP address without a port", host));
     }
+    // Most clients accept only the form without the final dot (RFC 5280, 4.2.1.6). Released ones look for the dot.
+    if (host.size() > 1 && host.ends_with('.'))
+      subject.other_names.emplace_back(GEN_DNS, host.substr(0, host.size() - 1));
     subject.other_names.emplace_back(address == nullptr ? GEN_DNS : GEN_IPADD, host);
   }
   return {};

@@ -64,6 +64,7 @@ Result<> MemberAccess::open(const config::Config& config, const Logger& log) {
       access.limits.sessions != 0) {
     options_.limits = std::make_shared<api::UserLimits>(access.limits);
   }
+  options_.on_denial = std::bind_front(&DenialLog::add, &denials_.emplace(log));
   if (!access.audit_file.empty()) {
     const auto gap = [](uint64_t lost) { return wire::JsonObject().field("lost", lost).text(); };
     audit_ = TRY(of_flag("--audit-log", os::LineFile::open(access.audit_file, gap, log)));

@@ -1,5 +1,5 @@
 // MemberAccess: the parts of access control that the front ends of a member share: the threads for logins, the keys
-// for JWTs, the counters of the limits, and the audit log.
+// for JWTs, the counters of the limits, the audit log, and the log of denials.
 #pragma once
 
 #include <cstdint>
@@ -15,6 +15,7 @@
 #include "foundation/base/log.h"
 #include "foundation/os/line_file.h"
 #include "foundation/os/loop.h"
+#include "program/server/denial_log.h"
 #include "program/settings/config.h"
 
 namespace witan::server {
@@ -41,6 +42,7 @@ class MemberAccess {
   api::zookeeper::KerberosAcceptor kerberos_;
   std::optional<os::LoopThread> tickets_;  // only with `kerberos_`
   std::unique_ptr<os::LineFile> audit_;
+  std::optional<DenialLog> denials_;
   api::AccessOptions options_;
   api::AccessWishes wishes_;
 };

@@ -275,12 +275,13 @@ void Gate::note_missing(const auth::TriedCaller& caller, const Clearance& cleara
 
 void Gate::audit(const Route& route, std::string_view argument, const Credentials& caller, const Result<Reply>& reply) {
   using Outcome = AuditRecord::Outcome;
-  if (!access_.audits()) return;
+  if (!access_.records()) return;
   const bool denied = reply ? reply->status == 403 || reply->has_denials : discovery::is_denial(reply.error());
   // A report only renews the lease of an agent, and `show` changes no data.
   const bool changes = route.method != "GET" && route.method != "*" && route.path != kReportPath &&
                        route.show == nullptr && route.path != kSelectPath;
-  if (!denied && !changes && route.path != "/v1/snapshot") return;
+  const bool is_audited = access_.audits() && (changes || route.path == "/v1/snapshot");
+  if (!denied && !is_audited) return;
   // A client may send a token's secret in the place of its id by mistake. So the argument of such a path is logged only
   // after a success.
   const bool may_be_secret = route.path.starts_with("/v1/acl/") && !route.path.starts_with("/v1/acl/policy/") &&
@@ -295,7 +296,8 @@ void Gate::audit(const Route& route, std::string_view argument, const Credential
                  .subject = caller.known_as.empty() ? subject_of(caller).value_or("") : caller.known_as,
                  .remote = caller.remote,
                  .target = target,
-                 .outcome = denied ? Outcome::Denied : other});
+                 .outcome = denied ? Outcome::Denied : other,
+                 .reason = reply || may_be_secret ? std::string_view() : reply.error().message});
 }
 
 // ---- Browsers

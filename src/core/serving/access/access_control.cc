@@ -142,6 +142,7 @@ void add_target(std::string& targets, std::string_view name) {
 }
 
 void AccessControl::audit(const AuditRecord& record) const {
+  if (record.outcome == AuditRecord::Outcome::Denied && options_.on_denial) options_.on_denial(loop_.now(), record);
   if (!audits()) return;
   constexpr std::array<std::string_view, 3> kOutcomes = {"done", "denied", "failed"};
   wire::JsonWriter out;

@@ -26,19 +26,6 @@ bool has_issued_certificate(const env::PeerInfo& peer);
 // True for a user or token, and for a caller without credentials whose role has a right on keys.
 bool is_user(const auth::Standing& caller);
 
-// One request in the audit log. No field may contain a secret.
-struct AuditRecord {
-  enum class Outcome : uint8_t { Done, Denied, Failed };
-  std::string_view api;  // "etcd", "zookeeper" or "consul"
-  std::string_view operation;
-  std::string_view subject;
-  std::string_view remote;
-  std::string_view target;  // the key, path or name; cut at kMaxTarget bytes
-  Outcome outcome = Outcome::Done;
-
-  static constexpr size_t kMaxTarget = 512;
-};
-
 // Appends a name to the targets of a request, after a space. Omits an empty name, and names that no line has room for.
 void add_target(std::string& targets, std::string_view name);
 
@@ -116,6 +103,8 @@ class AccessControl {
 
   // ---- The audit log. APIs record all requests that change something, logins, and denied requests.
   bool audits() const { return options_.audit != nullptr; }
+  // True if audit() may need the record of any request. That is so without an audit log, too, for the log of denials.
+  bool records() const { return audits() || (options_.on_denial != nullptr && enabled()); }
   void audit(const AuditRecord& record) const;
 
  private:

@@ -10,6 +10,7 @@
 
 #include "core/auth/password.h"
 #include "core/auth/signing.h"
+#include "core/serving/access/audit_record.h"
 #include "core/serving/access/user_limits.h"
 #include "foundation/base/time.h"
 #include "foundation/env/cluster_time.h"
@@ -41,6 +42,8 @@ struct AccessOptions {
   std::shared_ptr<UserLimits> limits;       // null: none
   // Takes one line of the audit log, without its end. Must not block. Null: there is no such log.
   std::function<void(std::string line)> audit;
+  // Takes each denied request and failed login. May be null.
+  std::function<void(Instant now, const AuditRecord& record)> on_denial{};
   bool copies_global_tokens = false;  // from a primary datacenter, which alone may change them
 };
 

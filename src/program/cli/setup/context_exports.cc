@@ -48,6 +48,8 @@ Result<ExportedSettings> properties_of_context(const os::Context& context) {
       !files.authorities.empty() || !files.key.empty() || context.text.get("endpoints").starts_with("https://");
   ExportedSettings out = {{"zookeeper.client.secure", uses_tls ? "true" : "false"}};
   if (uses_tls) out.emplace_back("zookeeper.clientCnxnSocket", "org.apache.zookeeper.ClientCnxnSocketNetty");
+  // From 3.9.4 on, the client refuses the login of the JAAS file (DIGEST-MD5) in that mode, which is its default.
+  if (!context.text.get("password").empty()) out.emplace_back("zookeeper.fips-mode", "false");
   for (const auto& [store, path] : {std::pair("trustStore", files.authorities), {"keyStore", files.key}}) {
     if (path.empty()) continue;
     out.emplace_back(fmt::format("zookeeper.ssl.{}.location", store), path);

@@ -167,6 +167,12 @@ class GrantPlanner {
   }
 
   void warn_of_shared_rights() {
+    const auto is_whole_tree = [](const KeyGrant& right) {
+      return right.kind != KeyGrant::Kind::Read && right.key == "/";
+    };
+    if (std::ranges::any_of(request_.rights.keys, is_whole_tree)) {
+      warn("--write / includes the registry below /witan/ and Consul's entries: give the program a prefix or a chroot");
+    }
     // The deletion of a user leaves its role and its policy behind.
     if (!user_exists_ && !makes_admin() && policy() != nullptr && has_rule(policy()->rules, kRuleOfAdmin)) {
       warn(

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_replace.h>
 #include <fmt/format.h>
 
 #include "client/connection/messages.h"
@@ -118,6 +119,13 @@ class RightsBuilder {
   void add_agent_self() { add_rule("agent_prefix", "", "read"); }
 };
 
+// Unlike the name of a user, that of a service may have dots, as those of Spring's applications often do.
+Result<> check_service_of_grant(const std::string& service) {
+  if (check_granted_name(absl::StrReplaceAll(service, {{".", "-"}}))) return {};
+  return fail(Code::Invalid,
+              fmt::format("'{}': expected at most 64 letters, digits, dots, dashes and underscores", service));
+}
+
 }  // namespace
 
 Result<> check_granted_name(const std::string& name) {
@@ -143,7 +151,7 @@ Result<GrantedRights> rights_of_flags(const Arguments& arguments) {
                                   {"--sidecar", &Builder::sidecar}}) {
     for (const std::string& service : arguments.all(flag)) {
       const bool discovers_all = add == &Builder::discover && service == "*";
-      if (!discovers_all) TRY(check_granted_name(service));
+      if (!discovers_all) TRY(check_service_of_grant(service));
       (builder.*add)(service);
     }
   }
