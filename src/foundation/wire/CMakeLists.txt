@@ -10,7 +10,7 @@ witan_module(
           grpc_server_calls.cc grpc_server_gzip.cc grpc_server_session.cc grpc_server_streams.cc gzip.cc hcl.cc http1.cc
           http1_client.cc http1_server.cc json.cc jute.cc limits.cc
           dns_relay.cc ${url_reader} url_escapes.cc zookeeper_frames.cc
-  HEADERS report_keys.h
+  HEADERS report_keys.h bandwidth_pings.h
           consul_refusal.h dns.h granted_token.h grpc.h grpc_client.h grpc_deframer.h grpc_request_head.h grpc_server.h
           grpc_server_session.h consul_failover.h
           grpc_server_streams.h gzip.h hcl.h http1.h http1_client.h http1_server.h json.h jute.h keep_alive.h limits.h

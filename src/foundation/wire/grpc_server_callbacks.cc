@@ -65,7 +65,9 @@ struct GrpcServerConnection::Callbacks {
         if (end) end_of_stream(session, self, id);
         break;
       case NGHTTP2_SETTINGS: self.settings_seen_ = true; break;
-      case NGHTTP2_PING: self.on_ping((frame->hd.flags & NGHTTP2_FLAG_ACK) != 0); break;
+      case NGHTTP2_PING:
+        self.on_ping((frame->hd.flags & NGHTTP2_FLAG_ACK) != 0, text_of(frame->ping.opaque_data, 8));
+        break;
       default: break;
     }
     return 0;
@@ -163,6 +165,7 @@ void GrpcServerConnection::Session::start_http2() {
   CHECK(nghttp2_session_callbacks_new(&callbacks) == 0 && nghttp2_option_new(&option) == 0, "out of memory");
   Callbacks::install(callbacks);
   nghttp2_option_set_no_auto_window_update(option, 1);
+  nghttp2_option_set_no_auto_ping_ack(option, 1);
   nghttp2_option_set_no_closed_streams(option, 1);
   nghttp2_option_set_no_http_messaging(option, 1);  // GrpcRequestHead applies the rules of Go instead
   // resets_ limits resets, because nghttp2's own limiter reads the system's clock.

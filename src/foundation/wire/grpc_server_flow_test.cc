@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "foundation/wire/bandwidth_pings.h"
 #include "foundation/wire/grpc_server.h"
 #include "foundation/wire/testing/grpc_peer.h"
 
@@ -407,6 +408,41 @@ TEST(GrpcTime, ClientThatAnswersPingsStaysConnected) {
     j.pass(seconds(20));
     EXPECT_FALSE(j.server.wants_close());
   }
+}
+
+struct GrpcBandwidthPing : ::testing::Test {
+  // Sends an event, after which the client pings. Returns true if the server answers at once.
+  bool is_answered_after_event(std::string_view data = BandwidthPings::kData) {
+    j.server.send_message(watch, "event");
+    j.run();
+    j.server.on_bytes(j.now, std::string("\0\0\x08\x06\0\0\0\0\0", 9).append(data));
+    return j.server.take_output().flatten().contains(data);
+  }
+  bool sends_answer() { return j.server.take_output().flatten().contains(BandwidthPings::kData); }
+  void SetUp() override {
+    j.run();
+    ASSERT_TRUE(is_answered_after_event());
+  }
+
+  ConnectedPair j{{}, {.stream_window = 1000, .connection_window = 1u << 20, .auto_window_update = false}};
+  const StreamId watch = j.client.start("/s/M");
+};
+
+TEST_F(GrpcBandwidthPing, OnlyAFrequentOneIsAnsweredLate) {
+  j.pass(BandwidthPings::kFrequent);
+  EXPECT_TRUE(is_answered_after_event());
+  EXPECT_FALSE(is_answered_after_event());
+  EXPECT_TRUE(is_answered_after_event("is alive"));
+  ASSERT_EQ(j.server.next_deadline(), j.now + BandwidthPings::kHold);
+  j.server.on_timer(j.server.next_deadline());
+  EXPECT_TRUE(sends_answer());
+}
+
+TEST_F(GrpcBandwidthPing, IsAnsweredAtOnceIfTheWindowIsTooSmall) {
+  EXPECT_FALSE(is_answered_after_event());
+  j.server.send_message(watch, std::string(5000, 'v'));
+  EXPECT_TRUE(sends_answer());
+  EXPECT_TRUE(is_answered_after_event());
 }
 
 TEST(GrpcTime, ClientWithoutHandshakeIsDisconnected) {

@@ -90,12 +90,25 @@ bool GrpcServerConnection::Session::wants_read() const {
   return nghttp2_session_get_outbound_queue_size(http2_) <= kMaxQueuedFrames;
 }
 
-void GrpcServerConnection::Session::on_ping(bool acknowledges) {
-  if (!acknowledges) {
-    if (!pings_.allow(now_, streams_.size() > 0)) terminate(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_pings");
-  } else if (second_goaway_ != Instant::never()) {
-    second_goaway_ = now_;  // the client has received the first GOAWAY
+void GrpcServerConnection::Session::on_ping(bool acknowledges, std::string_view data) {
+  if (acknowledges) {
+    if (second_goaway_ != Instant::never()) second_goaway_ = now_;  // the client has received the first GOAWAY
+    return;
   }
+  // Queued messages may wait for the client's window, which only an answer can widen.
+  const bool is_held = data == BandwidthPings::kData && queued_ == 0 && bandwidth_pings_.hold(now_);
+  if (!is_held) acknowledge_ping(data);
+  if (!pings_.allow(now_, streams_.size() > 0)) terminate(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_pings");
+}
+
+void GrpcServerConnection::Session::acknowledge_ping(std::string_view data) {
+  const int error = nghttp2_submit_ping(http2_, NGHTTP2_FLAG_ACK, reinterpret_cast<const uint8_t*>(data.data()));
+  if (error != 0) terminate(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_pings");  // the client reads no answers
+}
+
+void GrpcServerConnection::Session::release_held_ping() {
+  bandwidth_pings_.release(now_);
+  acknowledge_ping(BandwidthPings::kData);
 }
 
 // ---- bytes out ----------------------------------------------------------------------------------
@@ -113,6 +126,8 @@ Chain GrpcServerConnection::Session::take_output(size_t limit) {
       close_now(nghttp2_strerror(static_cast<int>(n)));
     } else if (n > 0) {
       output_.append(text_of(data, static_cast<size_t>(n)));
+    } else if (queued_ > 0 && bandwidth_pings_.is_holding()) {
+      release_held_ping();  // the client's window is too small
     } else if (output_.size() >= limit || !run_delayed_callbacks()) {
       break;
     }
@@ -152,6 +167,7 @@ void GrpcServerConnection::Session::on_timer(Instant now) {
   }
   if (keep_alive_.is_lost(now_)) return close_now("a keep-alive ping was not answered");
   if (keep_alive_.take_ping(now_)) nghttp2_submit_ping(http2_, NGHTTP2_FLAG_NONE, nullptr);
+  if (now_ >= bandwidth_pings_.due()) release_held_ping();
   if (now_ >= second_goaway_) {
     second_goaway_ = Instant::never();
     submit_goaway(http2_, NGHTTP2_NO_ERROR, "graceful_stop");
@@ -162,7 +178,7 @@ Instant GrpcServerConnection::Session::next_deadline() const {
   if (phase_ == Phase::Closed) return Instant::never();
   if (phase_ == Phase::Http1) return http1_->deadline();
   if (!settings_seen_) return handshake_deadline_;
-  return std::min({streams_.next_deadline(), keep_alive_.next_deadline(), second_goaway_});
+  return std::min({streams_.next_deadline(), keep_alive_.next_deadline(), bandwidth_pings_.due(), second_goaway_});
 }
 
 // ---- the end ------------------------------------------------------------------------------------

@@ -10,6 +10,7 @@
 
 #include "foundation/base/chain.h"
 #include "foundation/base/time.h"
+#include "foundation/wire/bandwidth_pings.h"
 #include "foundation/wire/grpc_request_head.h"
 #include "foundation/wire/grpc_server.h"
 #include "foundation/wire/grpc_server_streams.h"
@@ -69,7 +70,9 @@ class GrpcServerConnection::Session {
   void begin_http1(std::string_view bytes);
   void read_http2(std::string_view bytes);
   void end_after_last_http1_response();
-  void on_ping(bool acknowledges);
+  void on_ping(bool acknowledges, std::string_view data);
+  void acknowledge_ping(std::string_view data);
+  void release_held_ping();
   void on_sent(StreamId id, bool end_stream);
   // Ends the connection with a GOAWAY that has this HTTP/2 error code.
   void terminate(uint32_t error_code, std::string_view reason);
@@ -152,6 +155,7 @@ class GrpcServerConnection::Session {
   // ---- limits and deadlines
   TokenBucket resets_;
   PingLimiter pings_;
+  BandwidthPings bandwidth_pings_;
   KeepAlive keep_alive_;
   Instant handshake_deadline_;  // for HTTP/2's preface and SETTINGS, or the first HTTP/1 request
   bool settings_seen_ = false;  // the HTTP/2 handshake is complete
