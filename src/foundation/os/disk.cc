@@ -124,14 +124,22 @@ class PosixFile final : public env::File {
     return static_cast<uint64_t>(status.st_size);
   }
 
+  // Asks for no timestamps, because from Linux 6.13 on, the next write would then have to update the inode.
   bool is_at(const std::string& path) override {
-    struct stat named{};
-    struct stat open{};
-    if (::stat(path.c_str(), &named) != 0) return errno != ENOENT && errno != ENOTDIR;
-    return ::fstat(descriptor_.get(), &open) != 0 || (named.st_dev == open.st_dev && named.st_ino == open.st_ino);
+    struct statx named{};
+    if (::statx(AT_FDCWD, path.c_str(), 0, STATX_INO, &named) != 0) return errno != ENOENT && errno != ENOTDIR;
+    if (!own_id_) {
+      struct statx open{};
+      if (::statx(descriptor_.get(), "", AT_EMPTY_PATH, STATX_INO, &open) != 0) return true;
+      own_id_ = id_of(open);
+    }
+    return id_of(named) == *own_id_;
   }
 
  private:
+  using FileId = std::array<uint64_t, 3>;
+  static FileId id_of(const struct statx& file) { return {file.stx_dev_major, file.stx_dev_minor, file.stx_ino}; }
+
   std::unexpected<Error> failed_at(std::string_view doing, uint64_t offset, int error) const {
     return fail(code_of(error), fmt::format("cannot {} {} at offset {}: {}{}", doing, path_, offset,
                                             std::strerror(error), advice(error)));
@@ -150,6 +158,7 @@ class PosixFile final : public env::File {
 
   const std::string path_;
   const Descriptor descriptor_;
+  std::optional<FileId> own_id_;  // from the first is_at() on
 };
 
 class PosixLock final : public env::DirectoryLock {

@@ -144,8 +144,7 @@ void Stream::watch_silence() {
 
 // ---- Reading
 
-// Reads into a buffer instead of waiting for readiness first. A short read tells Asio that the socket is empty, so the
-// next read costs no system call until epoll reports the socket again.
+// Reads into a buffer instead of waiting for readiness first, for which Asio would call epoll_ctl each time.
 void Stream::read() {
   if (reading_ || delivering_ || ended_ || input_ended_ || held_ > 0 || (paused_ && !closing_)) return;
   reading_ = true;
