@@ -5,6 +5,7 @@ import pathlib
 import shutil
 import statistics
 import subprocess
+import sys
 from typing import Any
 
 import _servers
@@ -16,6 +17,7 @@ import machines
 
 Figures = dict[str, float]
 
+ETCD_RELEASE = "3.7.5"
 LOOPS = ("state", "consensus", "api-0")
 COUNTED_BYTES = "etcd_mvcc_db_total_size_in_bytes"  # data and history
 
@@ -29,6 +31,17 @@ def build() -> pathlib.Path:
     _servers.progress("building the loads")
     subprocess.run([go(), "build", "-o", program], cwd=pathlib.Path(__file__).with_name("deployed"), check=True)
     return program
+
+
+def built_etcd() -> pathlib.Path:
+    folder, module = pathlib.Path(harness.REPOSITORY, "build", f"etcd-v{ETCD_RELEASE}"), "go.etcd.io/etcd/server/v3"
+    if not (folder / "etcd").exists():
+        print(f"building etcd {ETCD_RELEASE}", file=sys.stderr)
+        folder.mkdir(exist_ok=True)
+        (folder / "go.mod").write_text("module newest\n")
+        for words in (["get", f"{module}@v{ETCD_RELEASE}"], ["build", "-o", "etcd", module]):
+            subprocess.run([go(), *words], cwd=folder, check=True)
+    return folder / "etcd"
 
 
 class Phase:

@@ -23,6 +23,7 @@ import _lasting_cell
 import _lasting_results
 import _requests
 import _servers
+from _deployed_load import ETCD_RELEASE
 from _lasting_goals import FAULTS, ROLES, SYSTEMS, Cell
 from _lasting_results import Results
 
@@ -31,7 +32,6 @@ import real_consul
 import zookeeper_server
 
 BUILD = pathlib.Path(harness.REPOSITORY, "build")
-ETCD_RELEASE = "3.7.5"
 ATTEMPTS = 2  # of a run that gives no result, as after an election during the start
 
 
@@ -83,17 +83,6 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     return options
 
 
-def built_etcd() -> pathlib.Path:
-    folder, module = BUILD / f"etcd-v{ETCD_RELEASE}", "go.etcd.io/etcd/server/v3"
-    if not (folder / "etcd").exists():
-        print(f"building etcd {ETCD_RELEASE}", file=sys.stderr)
-        folder.mkdir(exist_ok=True)
-        (folder / "go.mod").write_text("module newest\n")
-        for words in (["get", f"{module}@v{ETCD_RELEASE}"], ["build", "-o", "etcd", module]):
-            subprocess.run([_deployed_load.go(), *words], cwd=folder, check=True)
-    return folder / "etcd"
-
-
 def releases(options: argparse.Namespace) -> dict[str, str]:
     """Results count only for the same releases. A program that a flag or a variable names is known by its hash."""
     consul = os.environ.get("WITAN_REAL_CONSUL")
@@ -112,7 +101,7 @@ class Runner:
         self.options, self.results, self.cells = options, results, cells
         self.load_program, self.etcd = _deployed_load.build(), options.newest_etcd
         if not self.etcd and any(cell.system == "etcd" for cell in cells):
-            self.etcd = built_etcd()
+            self.etcd = _deployed_load.built_etcd()
         if any(cell.system == "consul" for cell in cells):
             real_consul.program()
 

@@ -17,7 +17,7 @@ import _deployed_load
 import _far_member
 import _requests
 import _servers
-from _deployed_clusters import DEBIAN_ETCD, Etcd, Setup, Witan, ZooKeeper, new_network
+from _deployed_clusters import Etcd, Setup, Witan, ZooKeeper, new_network
 from _figures import number
 
 BUDGET_MIB = 256
@@ -74,6 +74,9 @@ def kubernetes(setup: Setup) -> Iterator[Row]:
         theirs = _deployed_load.run(etcd, "kubernetes")
     for phase, key, name, goal in (("flat out", "rate", "flat out: writes a second", ""),
                                    ("flat out", "cpu_us", "flat out: CPU µs of a write", "≤ 0.12"),
+                                   ("moderate", "cpu_us", "at 1,000 writes a second: CPU µs of a write", "≤ 0.45"),
+                                   ("moderate", "p50_ms", "at 1,000 writes a second: median ms until the event", ""),
+                                   ("moderate", "p99_ms", "at 1,000 writes a second: p99 of those ms", ""),
                                    ("paced", "cpu_us", "at 200 writes a second: CPU µs of a write", "≤ 0.3"),
                                    ("paced", "peak_mib", "at 200 writes a second: resident MiB", "")):
         yield Row(f"Kubernetes' mix {name}, to etcd", ours[phase][key], theirs[phase][key], goal)
@@ -119,6 +122,18 @@ def storm(setup: Setup) -> Iterator[Row]:
         yield Row(f"{name}: further KiB of a survivor for each client", found["further_mib"] * 1024 / arrivals)
 
 
+def bystander(setup: Setup) -> Iterator[Row]:
+    with new_network(setup) as network:
+        ours = storm_on(Witan(network, setup), "certificates", survivors=2)
+    with new_network(setup) as network:
+        etcd = Etcd(network, setup)
+        _deployed_load.run(etcd, "secure-etcd")
+        theirs = _deployed_load.run(etcd, "storm")["death"]
+    yield Row("a connected client's longest wait while 5,000 others reconnect: ms, to etcd",
+              1000 * ours["bystander_s"], 1000 * theirs["bystander_s"], "≤ 0.05")
+    yield Row("seconds until their watches resume, to etcd", ours["all_back_s"], theirs["all_back_s"])
+
+
 def arrivals(setup: Setup) -> Iterator[Row]:
     """One survivor's half of the storm. Real clients have their own machines, so here they may not use the one core
     that the members share."""
@@ -162,7 +177,8 @@ def distance(setup: Setup) -> Iterator[Row]:
 
 
 PARTS: dict[str, Callable[[Setup], Iterator[Row]]] = {
-    part.__name__: part for part in (locks, pages, znodes, kubernetes, registry, storm, arrivals, threads, distance)
+    part.__name__: part
+    for part in (locks, pages, znodes, kubernetes, registry, storm, bystander, arrivals, threads, distance)
 }
 
 
@@ -179,7 +195,9 @@ def main() -> None:
     parser.add_argument("--parts", nargs="+", choices=PARTS, default=list(PARTS), help="default: all")
     parser.add_argument("--runs", type=int, default=3, help="of each part, on new clusters (default 3)")
     parser.add_argument("--newest-etcd", metavar="PROGRAM", type=_requests.etcd_program,
-                        help="in place of Debian's; the goals are for etcd 3.7")
+                        help=f"default: etcd {_deployed_load.ETCD_RELEASE}, which is built from Go's registry")
+    parser.add_argument("--program", type=pathlib.Path,
+                        help="in place of this build, such as bin/witan of the release's archive")
     parser.add_argument("--folder", help="for the data (default: that of temporary files)")
     parser.add_argument("--json", action="store_true", help="print one object for each row of each run")
     options = parser.parse_args()
@@ -187,7 +205,9 @@ def main() -> None:
         parser.error("the machines of the clusters are network namespaces; run this as root")
     most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
-    etcd = str(options.newest_etcd.resolve()) if options.newest_etcd else DEBIAN_ETCD
+    if options.program:
+        os.environ["WITAN_BIN"] = str(options.program.resolve())
+    etcd = str((options.newest_etcd or _deployed_load.built_etcd()).resolve())
     setup = Setup(options.folder, _deployed_load.build(), etcd)
     if not options.json:
         _servers.progress("")

@@ -23,6 +23,7 @@ type controlPlane struct {
 	pods, leases   []object
 	eventLease     etcd.LeaseID
 	writes, events atomic.Int64
+	delays         delays // of the events
 }
 
 func (p *controlPlane) client(resource string) *etcd.Client {
@@ -65,6 +66,9 @@ func (p *controlPlane) watch(client *etcd.Client, resource string, last int64) {
 				check(event.PrevKv != nil && isIntact(event.PrevKv.Value), "the previous value of %s", key)
 				check(known[key] == 0 || known[key] == event.PrevKv.ModRevision, "the previous revision of %s", key)
 			}
+			if event.Type != etcd.EventTypeDelete {
+				p.delays.add(event.Kv.Value)
+			}
 			last, known[key] = event.Kv.ModRevision, event.Kv.ModRevision
 			p.events.Add(1)
 		}
@@ -87,7 +91,8 @@ func (p *controlPlane) traffic(writers func()) figures {
 	p.events.Store(0)
 	stopProgress()
 	stopLists()
-	return figures{"ops": writes}
+	p50, p99 := p.delays.take()
+	return figures{"ops": writes, "p50_ms": p50, "p99_ms": p99}
 }
 
 func kubernetes() {
@@ -116,6 +121,7 @@ func kubernetes() {
 	}
 	time.Sleep(2 * time.Second) // for the snapshots and collections that the filling has started
 	phase("paced", func() figures { return p.traffic(func() { paced(mixSpan, 200, p.write) }) })
+	phase("moderate", func() figures { return p.traffic(func() { paced(mixSpan, 1000, p.write) }) })
 	phase("flat out", func() figures { return p.traffic(func() { flatOut(mixSpan, 200, func(int) { p.write() }) }) })
 	checkList(app, 0, revisionsOf(p.pods))
 }

@@ -84,16 +84,16 @@ func storm() {
 	})
 	each(clientCount, 16, func(i int) { c.keepLease(clients[i]) })
 	must(admin.Get(ctx, watchedKey)) // connects before the storm
+	stopBystander := startBystander()
 	phase("death", func() figures {
 		c.hasDied.Store(true)
 		death := time.Now()
-		stopBystander := every(20*time.Millisecond, func() { must(admin.Put(ctx, "/registry/bystander", "")) })
 		tell(figures{"kill": follower})
 		must(admin.Put(ctx, watchedKey, newValue(2048)))
 		complete := await(func() bool { return c.events.Load() == int64(clientCount) })
 		check(complete, "%d watches got the event, and %d ended", c.events.Load(), c.endedWatches.Load())
 		result := figures{"ops": clientCount, "all_back_s": time.Since(death).Seconds()}
-		stopBystander() // its times would mostly measure the busy scheduler of this program
+		result["bystander_s"] = stopBystander() - retryPause.Seconds()
 		time.Sleep(time.Until(death.Add((ttlSeconds + 2) * time.Second)))
 		expired := clientCount - len(must(admin.Leases(ctx)).Leases)
 		result["dials"], result["lost_leases"] = c.dials.Load(), max(c.lostLeases.Load(), int64(expired))
