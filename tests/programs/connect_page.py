@@ -6,6 +6,7 @@ import harness
 
 TEXT = (harness.REPOSITORY / "docs/operate/connect.md").read_text()
 SECTIONS = dict(part.split("\n", 1) for part in TEXT.split("\n## ")[1:])
+RULES = "Rules for any program"
 RESTARTS = "When a program needs a restart"
 CREDENTIALS = "/etc/credentials"
 

@@ -2,6 +2,7 @@
 
 import http.client
 import shutil
+import urllib.error
 import urllib.request
 
 import connect_page
@@ -21,9 +22,9 @@ class Program:
     def __init__(self, cluster):
         self.operator, self.members, self.stack = cluster.operator, cluster.members, cluster.network.stack
         self.grant, *settings = connect_page.blocks(self.title)
-        self.user = self.grant.split()[2]
+        self.users = [line.split()[2] for line in self.grant.splitlines()]  # the program's own user is the first
         self.operator.run(self.grant)
-        self.machine = cluster.application(self.user, "app")
+        self.machine = cluster.application(self.users[0], "app")
         self.folder = self.machine.folder
         self.copy_credentials()
         self.settings = [self._filled(block) for block in settings]
@@ -34,7 +35,7 @@ class Program:
         return block.replace(connect_page.CREDENTIALS, str(self.folder))
 
     def copy_credentials(self):
-        for source in self.operator.folder.glob(f"{self.user}.*"):
+        for source in [file for user in self.users for file in self.operator.folder.glob(f"{user}.*")]:
             copy = shutil.copy(source, self.folder / "incoming")
             shutil.chown(copy, self.owner)
             copy.replace(self.folder / source.name)
@@ -87,12 +88,22 @@ class Program:
 
         return eventually(checked, PATIENCE_S, ignoring=(OSError, http.client.HTTPException, *ignoring), pause_s=1)
 
+    def denials(self):
+        """Returns the lines of the members' logs that report a denied request of the program's machine."""
+        return [line for member in self.members for line in member.log().splitlines()
+                if "denied " in line and f" at {self.machine.address}:" in line]
+
     def print_logs(self):
+        print(*self.denials(), sep="\n")
         for path in sorted(self.folder.glob("*.log")):
             print(f"---- {path.name}\n{self.log(path.stem)[-6000:]}")
 
 
-def fetch(url):
-    """Returns the body, or raises OSError. Ignores the proxies of the environment."""
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=10) as answer:
-        return answer.read().decode()
+def fetch(url, body=None, headers=None):
+    """Returns the answer's body, or raises OSError. Sends `body` by POST. Ignores the proxies of the environment."""
+    request = urllib.request.Request(url, body, headers or {})
+    try:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=10) as answer:
+            return answer.read().decode()
+    except urllib.error.HTTPError as error:
+        raise OSError(f"{url}: {error.code}: {error.read()[:1000]}") from error

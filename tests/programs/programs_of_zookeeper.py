@@ -3,12 +3,10 @@
 import json
 import pathlib
 import re
-import subprocess
 
 import maven
 from connected_program import PATIENCE_S, Program
-from curator_programs import JARS, JAVAC, QUICK_START, QUICK_TOOL
-from zoo_cfg import NETTY
+from curator_programs import QUICK_START
 
 HERE = pathlib.Path(__file__).parent
 JAVA = f"/usr/bin/java {' '.join(QUICK_START)} -Xmx400m -Dorg.slf4j.simpleLogger.showDateTime=true"
@@ -58,14 +56,12 @@ class Curator(Program):
     session_s = 60
 
     def install(self):
-        self.classes = ":".join(map(str, [self.folder, *JARS])) + NETTY
-        subprocess.run([JAVAC, *QUICK_TOOL, "-proc:none", "-cp", self.classes, "-d", self.folder, HERE / "Shop.java"],
-                       check=True)
+        self.classes = maven.compiled(HERE / "curator", self.folder / "classes")
         self.operator.run("witan put /shop/stock before-the-start")
 
     def start(self):
         for name in ("shop1", "shop2"):
-            self.spawn(name, f"{JAVA} -cp {self.classes} Shop {self.settings[1]} {name}", self.settings[0])
+            self.spawn(name, f"{JAVA} -cp '{self.classes}' Shop {self.settings[1]} {name}", self.settings[0])
             self.until(lambda name=name: "cached /shop/stock before-the-start" in self.log(name))
             self.until(lambda name=name: "EnsembleTracker - New config event received" in self.log(name))
 
