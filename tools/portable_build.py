@@ -1,6 +1,7 @@
 """Builds the programs of the release archive, in build/portable/ARCHITECTURE."""
 
 import hashlib
+import os
 import re
 import shutil
 import tempfile
@@ -14,6 +15,7 @@ MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}
 # Besides the libraries of `./dev run`: the runtime, the libraries of the unit tests, and the data of the image.
 FURTHER_PACKAGES = ("libstdc++-12-dev", "libgmock-dev", "libbenchmark-dev", "ca-certificates", "tzdata")
 TRAINING = ROOT / "bench" / "_training.py"
+DEPLOYED_TRAINING = ROOT / "bench" / "_training_deployed.py"
 FLAGS = "-fno-plt"  # saves a jump in each call of a library
 
 
@@ -40,24 +42,36 @@ def compile_in(architecture: str, part: str, flags: str, *targets: str) -> Path:
     return folder
 
 
-def digest_of_trained_code() -> str:
+def possible_trainings() -> list[Path]:
+    """The machines of the recommended cluster are network namespaces, so its training needs root."""
+    has_kazoo = project.passes(["/usr/bin/python3", "-c", "import kazoo"])
+    if os.geteuid() == 0 and has_kazoo and shutil.which("ip") and shutil.which("dnsmasq"):
+        return [TRAINING, DEPLOYED_TRAINING]
+    say("the optimiser is trained without TLS and access control, which need root, ip, dnsmasq and kazoo")
+    return [TRAINING]
+
+
+def digest_of_trained_code(trainings: list[Path]) -> str:
     """Leaves out the tests and the command line, which the training does not run."""
     files = [file for file in sorted((ROOT / "src").rglob("*")) if file.suffix in (".cc", ".h", ".proto")
              and not file.stem.endswith("_test") and not file.is_relative_to(ROOT / "src/program/cli")]
-    return hashlib.sha256(b"".join(file.read_bytes() for file in (TRAINING, *files))).hexdigest()[:16]
+    loads = sorted((ROOT / "bench/deployed").glob("*.go"))
+    return hashlib.sha256(b"".join(file.read_bytes() for file in (*trainings, *loads, *files))).hexdigest()[:16]
 
 
 def trained_profile() -> Path:
-    """Counts the branches that a cluster takes under the load of bench/_training.py."""
+    """Counts the branches that a cluster takes under the loads of the trainings."""
+    trainings = possible_trainings()
     # The name is part of the compiler's flags. So a new profile rebuilds everything, and an unchanged one nothing.
-    profile = folder_of("amd64", "training") / f"{digest_of_trained_code()}.profdata"
+    profile = folder_of("amd64", "training") / f"{digest_of_trained_code(trainings)}.profdata"
     if profile.exists():
         return profile
     folder = compile_in("amd64", "training", "-fprofile-generate -fprofile-update=atomic", "witan")
-    say("training the optimiser with a cluster on loopback")
+    say("training the optimiser with clusters on this machine")
     with tempfile.TemporaryDirectory(dir=folder) as counts:
         variables = (f"WITAN_BIN={folder / 'witan'}", f"LLVM_PROFILE_FILE={counts}/%p.profraw")
-        output_of("env", *variables, "/usr/bin/python3", "-B", TRAINING)
+        for training in trainings:
+            output_of("env", *variables, "/usr/bin/python3", "-B", training)
         # --sparse leaves out the functions that never ran. The compiler would make these small and slow.
         output_of("llvm-profdata-19", "merge", "--sparse", "-o", f"{counts}/all", *Path(counts).glob("*.profraw"))
         for outdated in folder.glob("*.profdata"):

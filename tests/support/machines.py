@@ -14,7 +14,7 @@ from waiting import eventually
 
 SEED = "witan.example.net"
 READY = harness.WitanServer.ready_line
-INHERITED = ("WITAN_API_THREADS", "ASAN_OPTIONS", "TSAN_OPTIONS", "UBSAN_OPTIONS")
+INHERITED = ("WITAN_API_THREADS", "ASAN_OPTIONS", "TSAN_OPTIONS", "UBSAN_OPTIONS", "LLVM_PROFILE_FILE")
 
 # The report of a failed test has the logs of their machines.
 open_networks = []
