@@ -35,5 +35,6 @@ class Jetcd(Program):
 
     def held(self):
         """The name of the lock's key contains the id of the lease."""
-        (key,) = self.operator.retry("witan get /worker/lock/ --prefix --keys").split()
-        return key
+        keys = self.operator.retry("witan get /worker/lock/ --prefix --keys").split()
+        assert len(keys) == 1
+        return keys
