@@ -40,7 +40,7 @@ examples:
   ./dev accept upgrade            build the releases, then upgrade and roll back their clusters under load
   ./dev accept agent              Patroni behind client agents while members are killed; more seeds against Consul
   ./dev accept moving             logins through a real KDC, and a job of Nomad with its workload identity
-  ./dev accept programs kafka     one of eight foreign programs through failovers, new addresses and a new CA
+  ./dev accept programs kafka     one of the foreign programs through failovers, new addresses and a new CA
   ./dev accept stores             backup, archiver and restore on Ceph, MinIO and rclone
   ./dev accept release            the archive on glibc 2.34 and Debian 13, the image, and the wheel
   ./dev accept kubernetes         the image and the chart on a real kubelet in a virtual machine

@@ -109,4 +109,7 @@ def test_new_member_deletes_only_its_own_leftovers(tmp_path):
     touch(data / "log/app.log")
     assert "app.log is not a file of Witan" in first_start("serve", data)
     (data / "log/app.log").unlink()
+    assert "put that file back" in first_start("serve", data)  # the log is that of a member that has run
+    for segment in (data / "log").glob("*.log"):
+        segment.unlink()
     assert "ready to serve" in first_start("serve", data)
