@@ -26,11 +26,12 @@ void fuzz(std::string_view bytes, bool accepts) {
   const auto wire = std::make_shared<Wire>();
   std::optional<Trunk> trunk;
   std::vector<std::shared_ptr<Wire>> locals;
+  TrafficCounts counts;
   std::map<size_t, Tunnel> tunnels;
   const auto pass_on = [&](std::unique_ptr<env::Connection> stream) {
     const size_t id = locals.size();
     Tunnel& tunnel =
-        tunnels.try_emplace(id, loop, std::move(stream), [&tunnels, id] { tunnels.erase(id); }).first->second;
+        tunnels.try_emplace(id, loop, std::move(stream), counts, [&tunnels, id] { tunnels.erase(id); }).first->second;
     tunnel.start(std::make_unique<FakeSocket>(locals.emplace_back(std::make_shared<Wire>())));
     locals.back()->handler->on_bytes("greeting");
     if (id % 2 == 1) locals.back()->handler->on_input_ended();
@@ -49,6 +50,7 @@ void fuzz(std::string_view bytes, bool accepts) {
     loop.run_for(milliseconds(200));
   }
   for (const auto& local : locals) CHECK(local->to_client.size() <= Tunnel::kHighWater + Trunk::kWindow);
+  CHECK(counts.open == tunnels.size());
 }
 
 }  // namespace
