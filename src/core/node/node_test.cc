@@ -33,48 +33,52 @@ TEST(Members, ReplicateWritesAndKeepThemAfterARestart) {
   }
 }
 
-TEST(Members, FollowerFarBehindReceivesASnapshot) {
-  Cluster cluster(3, [](Options& options) {
-    options.snapshot_entries = 20;
-    options.keep_entries = 5;
-  });
-  cluster.start();
-  Member* leader = cluster.leader();
-  ASSERT_NE(leader, nullptr);
-  Member& behind = leader == &cluster[0] ? cluster[1] : cluster[0];
-  behind.kill();
-  for (int i = 0; i < 100; ++i) ASSERT_TRUE(is_done(cluster.put(*leader, fmt::format("k{:03}", i), "v")));
-  behind.start();
-  EXPECT_TRUE(cluster.run_until([&] { return cluster.local(behind, "k099") == "v"; }));
-  EXPECT_EQ(cluster.local(behind, "k000"), "v");
-  ASSERT_TRUE(is_done(cluster.put(behind, "after", "v")));
+// A stopped follower lacks entries that the leader has deleted.
+struct FollowerFarBehind : ::testing::Test {
+  void SetUp() override {
+    cluster.start();
+    leader = cluster.leader();
+    ASSERT_NE(leader, nullptr);
+    behind = leader == &cluster[0] ? &cluster[1] : &cluster[0];
+    behind->kill();
+    for (int i = 0; i < 100; ++i) ASSERT_TRUE(is_done(cluster.put(*leader, fmt::format("k{:03}", i), "v")));
+  }
+
+  Cluster cluster{3, [](Options& options) {
+                    options.snapshot_entries = 20;
+                    options.keep_entries = 5;
+                  }};
+  Member* leader = nullptr;
+  Member* behind = nullptr;
+};
+
+TEST_F(FollowerFarBehind, ReceivesASnapshot) {
+  behind->start();
+  EXPECT_TRUE(cluster.run_until([&] { return cluster.local(*behind, "k099") == "v"; }));
+  EXPECT_EQ(cluster.local(*behind, "k000"), "v");
+  ASSERT_TRUE(is_done(cluster.put(*behind, "after", "v")));
 }
 
 // The power fails after a snapshot of the leader is durable, and before the log is reset (core D3).
-TEST(Members, FollowerStartsWithASnapshotThatIsNewerThanItsLog) {
-  Cluster cluster(3, [](Options& options) {
-    options.snapshot_entries = 20;
-    options.keep_entries = 5;
-  });
-  cluster.start();
-  Member* leader = cluster.leader();
-  ASSERT_NE(leader, nullptr);
-  Member& behind = leader == &cluster[0] ? cluster[1] : cluster[0];
-  behind.kill();
-  for (int i = 0; i < 100; ++i) ASSERT_TRUE(is_done(cluster.put(*leader, fmt::format("k{:03}", i), "v")));
+TEST_F(FollowerFarBehind, StartsWithASnapshotThatIsNewerThanItsLog) {
   cluster.loop().run_for(seconds(1));
   const std::string from = leader->options().data_dir;
   for (const std::string& path : leader->disk().paths()) {
     if (!path.contains("/snapshots/")) continue;
-    behind.disk().put(behind.options().data_dir + path.substr(from.size()), leader->disk().bytes(path));
+    behind->disk().put(behind->options().data_dir + path.substr(from.size()), leader->disk().bytes(path));
   }
   for (int start = 0; start < 2; ++start) {
-    behind.start();
+    for (size_t i = 0; i < 3; ++i) cluster[i].kill();
+    behind->start();
+    EXPECT_EQ(cluster.local(*behind, "k000"), "v");  // no other member could have sent a snapshot
+    for (size_t i = 0; i < 3; ++i) {
+      if (&cluster[i] != behind) cluster[i].start();
+    }
+    leader = cluster.leader();
+    ASSERT_NE(leader, nullptr);
     const std::string key = fmt::format("after{}", start);
     ASSERT_TRUE(is_done(cluster.put(*leader, key, "v")));
-    EXPECT_TRUE(cluster.run_until([&] { return cluster.local(behind, key) == "v"; }));
-    EXPECT_EQ(cluster.local(behind, "k000"), "v");
-    behind.kill();
+    EXPECT_TRUE(cluster.run_until([&] { return cluster.local(*behind, key) == "v"; }));
   }
 }
 
