@@ -197,7 +197,9 @@ Result<> set_advertised_addresses(Config& config, const ConfigSources& sources) 
   if (!env::Address{host}.is_loopback() || seeds_are_local) return {};
   if (config.own_address) {  // the seeds are names of this machine, which has no other address yet
     config.own_address->host =
-        fail(Code::Invalid, "the seeds resolve only to loopback: set --cluster-advertise if this lasts");
+        fail(Code::Invalid,
+             "the seeds resolve only to loopback: set --cluster-advertise if this lasts, or use the seed 127.0.0.1 "
+             "for a cluster on one machine");
     return {};
   }
   return fail(
