@@ -12,11 +12,16 @@ from project import ROOT, Failed, output_of, say
 from wheel_licenses import CONSOLE_LIBRARIES
 
 OLDEST_GLIBC = (2, 34)
-# Debian's builds of these three need a later glibc.
-CONDA_PACKAGES = ("libstdcxx=16.2", "libgcc=16.2", "libxcrypt=4.4")
+CONDA_PACKAGES = (
+    "libstdcxx=16.2", "libgcc=16.2", "libxcrypt=4.4",  # Debian's builds of these need a later glibc
+    "openssl=3.5",  # has long-term support, and is faster than Debian's 3.0 (docs/reference/performance.md)
+)
+# OpenSSL reads its settings and trusted authorities from PREFIX/ssl, and conda writes that path into the library.
+# With this prefix it is Debian's /usr/lib/ssl. The real prefix may be a folder of any user on the next machine.
+PREFIX_AT_RUN_TIME = "/usr/lib"
 CONDA_PLATFORMS = {"amd64": "linux-64", "arm64": "linux-aarch64"}
-# The program loads these when it needs them, so no file names them as a dependency.
-LOADED_LATER = ("libcurl.so.4", "ossl-modules/legacy.so")
+# The program loads this when it needs it, so no file names it as a dependency.
+LOADED_LATER = "libcurl.so.4"
 HEADER_LIBRARIES = ("libboost1.81-dev", "libcli11-dev", "libspdlog-dev")
 
 
@@ -25,15 +30,13 @@ def patchelf(*words: str | Path) -> str:
 
 
 def conda_runtime(architecture: str) -> Path:
+    """Installs the packages afresh, so that each archive has OpenSSL's latest corrections."""
     prefix = portable_build.folder_of(architecture, "runtime")
-    complete = prefix / " ".join(CONDA_PACKAGES)
-    if not complete.exists():
-        say(f"installing the C++ runtime for {architecture} in {prefix}")
-        shutil.rmtree(prefix, ignore_errors=True)
-        output_of("micromamba", "create", "--yes", "--quiet", "--root-prefix", ROOT / "build/micromamba", "--prefix",
-                  prefix, "--platform", CONDA_PLATFORMS[architecture], "--override-channels", "--channel",
-                  "conda-forge", *CONDA_PACKAGES)
-        complete.touch()
+    say(f"installing the C++ runtime and OpenSSL for {architecture} in {prefix}")
+    shutil.rmtree(prefix, ignore_errors=True)
+    output_of("micromamba", "create", "--yes", "--quiet", "--root-prefix", ROOT / "build/micromamba", "--prefix",
+              prefix, "--relocate-prefix", PREFIX_AT_RUN_TIME, "--platform", CONDA_PLATFORMS[architecture],
+              "--override-channels", "--channel", "conda-forge", *CONDA_PACKAGES)
     return prefix
 
 
@@ -54,8 +57,8 @@ class Bundle:
         self.system = portable_build.folder_of(architecture, "system").resolve()
         runtime, triplet = conda_runtime(architecture).resolve(), f"{portable_build.MACHINES[architecture]}-linux-gnu"
         self.search_path = (runtime / "lib", self.system / "usr/lib" / triplet, self.system / "lib" / triplet)
-        known = components.of_conda_prefix(runtime) + components.of_debian_root(self.system)
-        self.packages = {one.name: one for one in known}
+        self.from_conda = components.of_conda_prefix(runtime)
+        self.packages = {one.name: one for one in components.of_debian_root(self.system)}  # Debian's, by name
         self.used = {self.packages[name] for name in HEADER_LIBRARIES}
         self.used.update(map(components.of_this_machine, CONSOLE_LIBRARIES))
         self.glibc: set[Path] = set()
@@ -65,7 +68,8 @@ class Bundle:
         shutil.copy(built, program)  # with the names of its functions, for profiles and crashes
         # conda-forge's libcrypt.so.2 is the same library without its obsolete functions, which Witan does not call.
         patchelf("--replace-needed", "libcrypt.so.1", "libcrypt.so.2", program)
-        wanted = [*self._make_portable(program, libraries), *LOADED_LATER]
+        libraries.mkdir(parents=True, exist_ok=True)
+        wanted = [*self._make_portable(program, libraries), LOADED_LATER]
         while wanted:
             name = wanted.pop()
             source, owner = self._find(name)
@@ -73,14 +77,13 @@ class Bundle:
                 self.glibc.add(source)
             elif not (libraries / name).exists():
                 self.used.add(owner)
-                (libraries / name).parent.mkdir(parents=True, exist_ok=True)
                 output_of("llvm-strip-19", "--strip-unneeded", source, "-o", libraries / name)
                 wanted += self._make_portable(libraries / name, libraries)
 
     def _find(self, name: str) -> tuple[Path, components.Component]:
         for file in (folder / name for folder in self.search_path):
             target = file.resolve()
-            if owner := next((one for one in self.packages.values() if target in one.files), None):
+            if owner := next((one for one in (*self.from_conda, *self.packages.values()) if target in one.files), None):
                 return file, owner
         raise Failed(f"no package in {self.system} has {name}; add its package to cmake/packages.txt")
 

@@ -18,7 +18,8 @@ from bundle import Bundle, patchelf
 from project import ROOT, output_of
 
 DOCUMENTS = "share/doc/witan"
-PROGRAMS = ("micromamba", "clang++-19", "ld.lld-19", "llvm-profdata-19", "llvm-strip-19", "readelf")
+PROGRAMS = ("micromamba", "clang++-19", "ld.lld-19", "llvm-profdata-19", "llvm-strip-19", "readelf",
+            "libdeflate-gzip")
 TRAINING_MODULES = ("grpc", "grpc_tools", "pytest")
 # The variables let deploy/statefulset.yaml run this image, too. Kubernetes checks runAsNonRoot only for a number.
 IMAGE_SETTINGS = ("entrypoint=/usr/bin/witan", "cmd=--help", "user=10001:10001", "workingdir=/var/lib/witan",
@@ -116,7 +117,7 @@ def shrink_layer(layout: Path) -> None:
     manifest = json.loads(path_of(image["digest"]).read_text())
     (layer,) = manifest["layers"]
     files = gzip.decompress(path_of(layer["digest"]).read_bytes())
-    layer.update(store(gzip.compress(files, compresslevel=9, mtime=0)))
+    layer.update(store(subprocess.check_output(["libdeflate-gzip", "-12"], input=files)))  # 4 % below gzip -9
     image.update(store(json.dumps(manifest).encode()))
     (layout / "index.json").write_text(json.dumps(index))
 

@@ -94,7 +94,7 @@ def test_three_members_serve_all_apis_through_a_restart(root, tmp_path):
 
 
 def test_passwords_and_old_key_stores_work(root, tmp_path, make_cluster):
-    """They need libcrypt, and a module of OpenSSL."""
+    """They need libcrypt, and the legacy provider of OpenSSL."""
     made, keys = certificates.Authority(tmp_path / "certs"), tmp_path / "old.p12"
     certificates.openssl("pkcs12", "-export", "-legacy", "-in", made.cert("n1"), "-inkey", made.key("n1"),
                          "-passout", "pass:", "-out", keys)
@@ -143,6 +143,15 @@ def test_library_path_of_the_user_replaces_no_library_of_the_archive(tmp_path):
     assert "feature level" in run("env", f"LD_LIBRARY_PATH={tmp_path}", folder / "bin/witan", "--version")
 
 
+def test_archive_has_the_newer_openssl_which_reads_only_folders_of_the_system(tmp_path):
+    """A folder of the build could belong to anybody on the user's machine, and OpenSSL trusts what it finds there."""
+    library = release_files.unpack_archive("amd64", tmp_path) / "lib/witan/libcrypto.so.3"
+    assert b"OpenSSL 3.5." in library.read_bytes()
+    folders = dict(re.findall(rb'(OPENSSL|ENGINES|MODULES)DIR: "([^"]+)"', library.read_bytes()))
+    assert folders.pop(b"OPENSSL") == b"/usr/lib/ssl"
+    assert [folder.startswith(b"/usr/lib/") for folder in folders.values()] == [True, True]
+
+
 def test_script_of_zookeeper_serves_a_user_without_a_name(tmp_path):
     script = release_files.unpack_archive("amd64", tmp_path / "archive") / "libexec/witan/zkServer.sh"
     (tmp_path / "zoo.cfg").write_text(f"dataDir={tmp_path}\n")
@@ -156,9 +165,10 @@ def test_checksums_and_the_sbom_cover_the_files(tmp_path):
     documents = release_files.unpack_archive("amd64", tmp_path) / "share/doc/witan"
     assert (documents / "sbom.cdx.json").read_text() == release_files.find("*-amd64.cdx.json").read_text()
     names = {one["name"] for one in json.loads((documents / "sbom.cdx.json").read_text())["components"]}
-    assert {"libstdcxx", "libgcc", "libxcrypt", "node-react", "libcli11-dev"} <= names and "libc6" not in names
+    assert {"libstdcxx", "libgcc", "libxcrypt", "openssl", "node-react", "libcli11-dev"} <= names
+    assert "libc6" not in names
     for library in (tmp_path / "lib/witan").glob("lib*"):
-        if not re.match(r"libstdc|libgcc|libcrypt\.", library.name):
+        if not re.match(r"libstdc|libgcc|libcrypto?\.|libssl\.", library.name):
             assert run("dpkg-query", "--search", f"*-gnu/{library.name}").partition(":")[0] in names
     assert [name for name in names if not list((documents / "licenses" / name).iterdir())] == []
 

@@ -128,8 +128,6 @@ Result<std::string> pem_of_pkcs12(PKCS12* store, const std::string& password, St
 Result<FileContents> parse_old_pkcs12(PKCS12* store, const std::string& password, StoreRole role) {
   using Provider = OpenSslPointer<OSSL_PROVIDER, OSSL_PROVIDER_unload>;
   const OpenSslPointer<OSSL_LIB_CTX, OSSL_LIB_CTX_free> instance(OSSL_LIB_CTX_new());
-  const std::string providers = openssl_providers_folder();
-  if (!providers.empty()) OSSL_PROVIDER_set_default_search_path(instance.get(), providers.c_str());
   const Provider usual(OSSL_PROVIDER_load(instance.get(), "default"));
   const Provider legacy(OSSL_PROVIDER_load(instance.get(), "legacy"));
   OSSL_LIB_CTX* const before = OSSL_LIB_CTX_set0_default(instance.get());  // of this thread

@@ -2,11 +2,8 @@
 
 #include <array>
 #include <cstdlib>
-#include <filesystem>
 #include <string>
 
-#include <dlfcn.h>
-#include <openssl/crypto.h>
 #include <openssl/x509.h>
 #include <unistd.h>
 
@@ -27,16 +24,6 @@ std::string system_authorities_file() {
     if (::access(place, R_OK) == 0) return place;
   }
   return {};
-}
-
-std::string openssl_providers_folder() {
-  // NOLINTNEXTLINE(concurrency-mt-unsafe): Witan sets no variable
-  if (std::getenv("OPENSSL_MODULES") != nullptr) return {};
-  // The text of the version is a constant inside libcrypto, so its address identifies the file of that library.
-  Dl_info library{};
-  if (::dladdr(OpenSSL_version(OPENSSL_VERSION), &library) == 0) return {};
-  const std::string folder = std::filesystem::path(library.dli_fname).replace_filename("ossl-modules");
-  return ::access(folder.c_str(), X_OK) == 0 ? folder : "";
 }
 
 }  // namespace witan::os
