@@ -14,6 +14,7 @@ import sys
 import time
 from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 
+import planted_bugs
 import project
 from project import ROOT, Failed, say
 
@@ -43,104 +44,6 @@ KINDS = (
 )
 MOST = 10_000_000  # maximum number of seeds in one run
 TWICE = 20  # every 20th world runs twice, and the results are compared
-# Deliberate bugs that random worlds must find, and the highest seed at which they must have found them. It is several
-# times the usual seed, because every change of the code changes the worlds. The scenarios of
-# src/simulation/sim/scenarios find all bugs.
-FOUND_WITHIN = {
-    "acknowledge-before-sync": 60,
-    "vote-not-persisted": 300,
-    "read-without-quorum": 200,
-    "read-joins-sent-request": 400,
-    "log-cut-before-snapshot-durable": 100,
-    "unsynced-directory-rename": 60,
-    "lease-revoked-by-deposed-leader": 60,
-    "progress-ahead-of-events": 100,
-    "watch-event-dropped-at-compaction": 60,
-    "applied-index-apart-from-effects": 60,
-    "non-idempotent-replay": 200,
-    "lock-without-recheck": 50,
-    "duplicate-forward": 50,
-    "session-move-ignored": 200,
-    "read-overtakes-own-write": 60,
-    "restored-watch-misses-changes": 100,
-    "step-down-for-clock": 800,
-    "stamp-with-own-clock": 400,
-    "lost-entries-ignored": 2000,
-    "any-term-accepted": 50,
-    "joiner-accepts-any-list": 1200,
-    "removal-counts-recent-members": 200,
-    "lagging-spare-promoted": 400,
-    "removed-member-keeps-running": 600,
-    "change-forgotten-with-its-leader": 1200,
-    "answers-without-budget": 800,
-}
-
-# These bugs need several leader changes at certain moments. Only worlds with leader churn run for them, to save time:
-# other worlds could only find the bugs at an earlier seed.
-FOUND_WITH_LEADER_CHURN_WITHIN = {
-    "commit-old-term-by-counting": 3600,
-    "reused-read-index-id": 1800,
-    "ticket-without-term": 9000,
-}
-
-# Bugs of the C++ client library, and the highest seed of worlds whose clients use the library.
-FOUND_WITH_LIBRARY_WITHIN = {
-    "fencing-left-out": 50,
-    "deadline-from-answer": 2000,
-    "lost-lease-held": 150,
-    "unknown-write-repeated": 50,
-    "watch-resumes-late": 50,
-    "waiter-skips-queue": 50,
-    "waiter-lost-with-lease": 50,
-    "increment-repeated": 100,
-    "cache-hides-deletions": 150,
-    "updated-member-moves-back": 50,
-}
-
-# The same for Consul's API.
-FOUND_WITH_CONSUL_WITHIN = {
-    "query-ahead-of-view": 100,
-    "wake-up-lost-at-rebuild": 400,
-    "lock-delay-ignored": 50,
-    "session-lasts-one-ttl": 50,
-}
-
-# The same for the recipes, two datacenters and restores, with the kind of their worlds.
-FOUND_WITH_RECIPE_WITHIN = {
-    "unknown-call-repeated": (200, ["--messages"]),
-    "broadcast-gap-hidden": (200, ["--messages"]),
-    "completion-not-fenced": (200, ["--tasks"]),
-    "crash-spends-no-attempt": (200, ["--tasks"]),
-    "activation-ignores-newcomer": (200, ["--config"]),
-    "checkpoint-ahead-of-copy": (200, ["--mirror"]),
-    "promotion-of-exact-prefix": (200, ["--mirror"]),
-    "slot-not-compared": (200, ["--placement"]),
-    "controller-not-fenced": (200, ["--placement"]),
-    "drop-before-add": (200, ["--placement"]),
-    "holders-ignored": (200, ["--placement"]),
-    "holders-not-awaited": (1500, ["--placement"]),
-    "newer-holder-overwritten": (1500, ["--placement"]),
-    "leavers-freeze": (600, ["--changes"]),
-    "agent-takes-refusal-for-outage": (50, ["--datacenters"]),
-    "proxy-takes-refusal-for-outage": (50, ["--datacenters"]),
-    "role-linked-by-name": (50, ["--datacenters"]),
-    "restore-holds-no-writes": (50, ["--restores"]),
-    "restore-without-jump": (50, ["--restores"]),
-    "session-outlives-restore": (50, ["--restores"]),
-    "query-sleeps-through-restore": (50, ["--restores"]),
-    "watch-sleeps-through-restore": (50, ["--restores"]),
-    "founding-ignores-survivor": (50, ["--machines"]),
-    "live-member-replaced": (50, ["--machines"]),
-    "copy-taken-for-move": (50, ["--machines"]),
-    "predecessor-serves": (50, ["--machines"]),
-    "drill-joins": (50, ["--machines"]),
-    "leader-judged-by-heartbeats": (100, ["--lasting"]),
-    "cut-off-member-keeps-clients": (100, ["--lasting"]),
-    "hanging-disk-keeps-clients": (100, ["--lasting"]),
-    "lost-directory-unnoticed": (100, ["--lasting"]),
-    "only-old-site-sees-both": (100, ["--machines"]),
-    "datacenter-not-compared": (100, ["--datacenters"]),
-}
 
 
 class Summary:
@@ -340,13 +243,6 @@ def bugs():
     return [line.split("\t")[0] for line in listed.stdout.splitlines()]
 
 
-def recorded(name):
-    """Returns the seed and the scenario that the tables of the guarantees give for the bug, or (None, None)."""
-    pages = "".join(page.read_text() for page in sorted((ROOT / "docs/reference/guarantees").glob("*.md")))
-    row = re.search(rf"\| {name} \| (\d+)[^|]*\|[^|]*\| `(\w+\.\w+)`", pages)
-    return (int(row[1]), row[2]) if row else (None, None)
-
-
 def find_bug(name, first, limit, *only):
     """Returns the first seed that shows the bug, with the violated rules, or None if no seed up to `limit` does."""
     done = subprocess.run(
@@ -390,33 +286,20 @@ def test_bugs(tally):
             say(f"planted {name}: {scenario or 'NO SCENARIO FAILS'}")
             tally.add(f"planted bug {name}, by scenarios", scenario is not None)
             say(f"planted {name}: " + (f"seed {found[0]}: {', '.join(found[1])}" if found else "NOT FOUND by seeds"))
-            tally.add(f"planted bug {name}, within {worlds_for(name)[0]} seeds", found is not None)
+            highest_seed = planted_bugs.read()[name].highest_seed
+            tally.add(f"planted bug {name}, within {highest_seed} seeds", found is not None)
             if found:
                 tally.add(f"seed {found[0]} without the planted bug {name}", passes_without_bug(name, found[0]))
 
 
 def passes_without_bug(name: str, seed: int) -> bool:
     """A world that fails in any case has found a real bug, and proves nothing about the deliberate one."""
-    return project.passes([program("planted"), str(seed), "1", *worlds_for(name)[1]])
-
-
-def worlds_for(name):
-    """Returns the highest seed at which the bug must be found, and the option that chooses the worlds."""
-    if name in FOUND_WITH_LIBRARY_WITHIN:
-        return FOUND_WITH_LIBRARY_WITHIN[name], ["--library"]
-    if name in FOUND_WITH_RECIPE_WITHIN:
-        return FOUND_WITH_RECIPE_WITHIN[name]
-    if name in FOUND_WITH_CONSUL_WITHIN:
-        return FOUND_WITH_CONSUL_WITHIN[name], ["--consul"]
-    if name in FOUND_WITH_LEADER_CHURN_WITHIN:
-        return FOUND_WITH_LEADER_CHURN_WITHIN[name], ["--leader-churn"]
-    return FOUND_WITHIN[name], []
+    return project.passes([program("planted"), str(seed), "1", *planted_bugs.read()[name].world_flags])
 
 
 def detect(name):
     """Returns the results of failing_scenario() and find_bug(). Searches only if the recorded cases miss the bug."""
-    limit, only = worlds_for(name)
-    seed, known = recorded(name)
-    scenario = failing_scenario(name, known) if known else None
-    found = find_bug(name, seed, seed, *only) if seed and seed <= limit else None
-    return scenario or failing_scenario(name), found or find_bug(name, 1, limit, *only)
+    bug = planted_bugs.read()[name]
+    scenario = failing_scenario(name, bug.scenario) or failing_scenario(name)
+    found = find_bug(name, bug.seed, bug.seed, *bug.world_flags)
+    return scenario, found or find_bug(name, 1, bug.highest_seed, *bug.world_flags)
