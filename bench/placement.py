@@ -7,7 +7,7 @@
   planner  100,000 partitions on 1,000 participants, and a tenth of both
 
 A round places the partitions, ends the session of one participant, and adds a new participant. The section "Placement"
-of docs/reference/benchmarks.md describes the method. The first run fetches Helix with Maven into build/helix.
+of docs/internals/benchmarks.md describes the method. The first run fetches Helix with Maven into build/helix.
 """
 
 import argparse

@@ -59,7 +59,7 @@ set(part COMPONENT deb_server EXCLUDE_FROM_ALL)
 install(FILES witan.toml agent.toml DESTINATION "${share}/witan" ${part}) # debian/postinst copies them to /etc/witan
 install(FILES example.hcl DESTINATION /etc/witan/agent.d ${part})
 install(FILES witan.service witan-agent.service witan-archive.service DESTINATION lib/systemd/system ${part})
-install(FILES ../README.md ../CHANGELOG.md ../CONTRIBUTING.md ../ARCHITECTURE.md ../STYLE.md
+install(FILES ../README.md ../CHANGELOG.md ../CONTRIBUTING.md ../ARCHITECTURE.md ../STYLE.md ../SECURITY.md
         DESTINATION "${CMAKE_INSTALL_DOCDIR}" ${part})
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/deploy/monitoring" DESTINATION "${share}/witan" ${part})
 foreach(library node-chart.js node-diff node-react) # the console contains their code

@@ -178,7 +178,7 @@ FIRST = (
     Stage("the Python package", run_python_tests),
     Stage("preparation", await_preparation),
 )
-# With the short tests, these stages must end within the budget of ci_times.py (docs/reference/benchmarks.md).
+# With the short tests, these stages must end within the budget of ci_times.py (docs/internals/benchmarks.md).
 IN_CI = (
     *FIRST,
     Stage("AddressSanitizer and lint together", partial(run_beside, QUICK_LINT, (QUICK_ASAN,))),

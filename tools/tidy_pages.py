@@ -1,4 +1,4 @@
-"""The rules of ./dev tidy for pages: their links lead somewhere, and the files that they cite exist."""
+"""The rules of ./dev tidy for pages: links and cited files exist, and the users' pages keep to today's product."""
 
 import posixpath
 import re
@@ -14,6 +14,11 @@ _LINK = re.compile(r"\]\((?!\w+:)([^)#\s]*)(?:#([^)\s]*))?\)")
 _ROOTS = "src|tests|tools|docs|bench|fuzz|cmake|deploy|examples"
 _CITED = re.compile(rf"`((?:{_ROOTS})/[\w./*-]*|\w[\w/-]*\.(?:h|cc|md|py))`")
 _FUZZERS = re.compile(r"\bfuzzers? ((?:`\w+`(?:, | and )?)+)")
+_USERS_FOLDERS = ("docs/learn/", "docs/operate/", "docs/move/", "docs/reference/")
+_PAGES_OF_RELEASES = ("docs/operate/older-releases.md", "docs/operate/upgrade.md")
+# Witan's releases are 0.N.0. The characters around the number exclude addresses and the names of the library.
+_RELEASE = re.compile(r"(?<![\w.])0\.\d+\.0(?![\d+]|\.\d)|(?<=release )0\.\d+")
+_TEST = re.compile(r"`(?:tests/[\w/.]+|test_\w+(?:\.py)?|\w+Test\.[\w*]+)`")
 
 
 def without(pattern: re.Pattern[str], text: str) -> str:
@@ -75,4 +80,14 @@ def check_cited_files(tree: Tree) -> Iterator[Problem]:
                     yield problem_at(path, cited, f"there is no fuzzer {name}")
 
 
-RULES = (check_links, check_cited_files)
+def check_users_pages(tree: Tree) -> Iterator[Problem]:
+    for path, text in pages(tree).items():
+        if not path.startswith(_USERS_FOLDERS):
+            continue
+        for test in _TEST.finditer(text):
+            yield problem_at(path, test, f"users need no {test[0]}; name tests in docs/internals/")
+        for release in [] if path in _PAGES_OF_RELEASES else _RELEASE.finditer(text):
+            yield problem_at(path, release, f"move the remark on {release[0]} to {_PAGES_OF_RELEASES[0]}")
+
+
+RULES = (check_links, check_cited_files, check_users_pages)

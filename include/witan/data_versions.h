@@ -1,5 +1,5 @@
 // DataVersions: lets a strict placement compare the data of its holders, so that a disk from an older copy, or a
-// restore of the cluster, does not make a stale replica the primary (docs/learn/library/placement-versions.md).
+// restore of the cluster, does not make a stale replica the primary (docs/learn/library/placement.md).
 //
 //   witan::DataVersions(placement).enable();
 //   const auto reader = [&](int partition) { return version_on_disk(partition); };

@@ -1,4 +1,4 @@
-// PlacementWeights: places partitions by what they weigh (docs/learn/library/placement-weights.md).
+// PlacementWeights: places partitions by what they weigh (docs/learn/library/placement.md).
 //
 //   witan::PlacementWeights weights(placement);
 //   weights.apply({.dimensions = {{{"disk_mb", 100, 50'000}, {"requests", 10, 8000}}}});

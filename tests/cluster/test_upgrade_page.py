@@ -1,4 +1,4 @@
-"""Runs the commands of docs/operate/upgrade.md on three copies of this machine, under load through all three APIs."""
+"""Runs the commands of older-releases.md on three copies of this machine, under load through all three APIs."""
 
 import contextlib
 import re
@@ -24,7 +24,7 @@ def settings_of(member):
 
 
 def test_members_of_2e35ca0_move_to_the_package(tmp_path):
-    page = (harness.REPOSITORY / "docs/operate/upgrade.md").read_text()
+    page = (harness.REPOSITORY / "docs/operate/older-releases.md").read_text()
     names, prepare, upgrade, raise_level, go_back = re.findall(r"^```sh\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
     shared = tmp_path / "shared"
     library_package.run("cpack", "-B", shared, cwd=library_package.build_directory(), umask=0o022)

@@ -1,6 +1,6 @@
 """Consul's HTTP API as tables: one row for each rule, with status, text, headers and JSON.
 
-Each table runs in order on a new member. DIFFERENCES has rows for docs/reference/guarantees/consul-differences.md.
+Each table runs in order on a new member. DIFFERENCES has rows for docs/move/consul-differences.md.
 """
 
 import concurrent.futures

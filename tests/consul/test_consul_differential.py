@@ -16,7 +16,7 @@ NONE = '"<absent>"'
 LOCAL_READ = "GET agent/(checks|health)"
 INTERNAL_META = r"(Node|Service)?Meta\.(consul-network-segment|raft_version|serf_protocol_\w+|version)"
 
-# A reason is NEWER, or a quotation from the row of docs/reference/guarantees/consul-differences.md.
+# A reason is NEWER, or a quotation from the row of docs/move/consul-differences.md.
 KNOWN = [
     Known(NEWER, "", "PeerName|Datacenter|Interval|Timeout|ExposedPort|ServiceSocketPath|(Service)?Proxy.Mode", NONE),
     Known(NEWER, "PUT agent/check/(pass|warn|fail|update|register)", "status", "500", "404"),
@@ -174,7 +174,7 @@ def test_answers_differ_from_consul_in_exactly_the_known_ways(real_consul_progra
 
 
 def test_known_differences_are_documented():
-    page = (harness.REPOSITORY / "docs/reference/guarantees/consul-differences.md").read_text()
+    page = (harness.REPOSITORY / "docs/move/consul-differences.md").read_text()
     assert [entry.reason for entry in KNOWN if entry.reason != NEWER and entry.reason not in page] == []
 
 

@@ -11,7 +11,7 @@ from secured_consul import start_server
 
 NEWER = "Consul 1.21 answers as Witan does"
 NONE = '"<absent>"'
-# A reason is NEWER, or a quotation from docs/reference/guarantees/consul-differences.md.
+# A reason is NEWER, or a quotation from docs/move/consul-differences.md.
 KNOWN = [
     Known(NEWER, "", "LastErrorMessage|PeerName|Proxy.Mode", NONE),
     Known(NEWER, "GET acl/tokens", "SecretID", NONE),
@@ -107,5 +107,5 @@ def test_records_differ_from_consuls_in_exactly_the_known_ways(real_consul_progr
 
 
 def test_known_differences_of_records_are_documented():
-    page = (harness.REPOSITORY / "docs/reference/guarantees/consul-differences.md").read_text()
+    page = (harness.REPOSITORY / "docs/move/consul-differences.md").read_text()
     assert [entry.reason for entry in KNOWN if entry.reason != NEWER and entry.reason not in page] == []

@@ -1,4 +1,4 @@
-"""Makes the tables at the ends of the pages of settings, commands, metrics, conditions and routes.
+"""Makes the tables of the pages of settings, commands, metrics, conditions and routes.
 
 As a script, it writes them, and the alerts of the conditions.
 """
@@ -31,6 +31,32 @@ RIGHTS = {
     "intentions:write": "intention_write",
     "by kind": "config_entry_read config_entry_write",
 }
+# The commands that each guide describes. The page of the commands itself has the others.
+GUIDES = {
+    "operate/cluster-file.md": "init cluster",
+    "reference/settings.md": "serve",
+    "operate/monitoring.md": "status list session",
+    "operate/operations.md": "member backup",
+    "operate/sharing.md": "quota",
+    "operate/agent.md": "agent",
+    "operate/mesh.md": "proxy",
+    "operate/by-hand.md": "key restore recover",
+    "reference/tls.md": "cert",
+    "operate/contexts.md": "context grant",
+    "operate/security.md": "auth",
+    "learn/library/locks.md": "lock elect",
+    "learn/guard.md": "services register",
+    "learn/library/configuration.md": "config",
+    "learn/library/tasks.md": "task",
+    "learn/library/messages.md": "group",
+    "learn/library/placement-commands.md": "placement",
+    "operate/recovery.md": "archive history undo",
+    "operate/mirror.md": "mirror",
+    "move/check.md": "check",
+    "move/from-etcd.md": "etcd import-etcd export-etcd",
+    "move/from-zookeeper.md": "zookeeper zookeeper-word import-zookeeper export-zookeeper",
+    "move/from-consul.md": "import-consul",
+}
 
 
 def help_of(*words):
@@ -60,6 +86,33 @@ def settings():
             name = row["term"].split()[0].removeprefix("--")
             variable = "WITAN_" + name.upper().replace("-", "_")
             yield f"`{row['term']}`", f"`{variable}`", f"`{name}`", parts[2], parts[1].replace("*", r"\*")
+
+
+def command_rows(words, summary):
+    """One row for the command, or one for each command of its family."""
+    parts = [] if words[0] in FOREIGN_COMMANDS else help_of(*words)["commands"]
+    for part in parts:
+        yield from command_rows((*words, part["name"]), part["summary"])
+    if not parts:
+        name = f"`witan {' '.join(words)}`"
+        guides = [page for page, names in GUIDES.items() if {words[0], "-".join(words)} & set(names.split())]
+        yield f"[{name}](../{guides[0]})" if guides else name, summary.replace("*", r"\*")
+
+
+def own_commands():
+    yield "command", "effect"
+    for section in help_of()["sections"]:
+        if section["title"] != "Options":
+            yield f"**{section['title']}**", ""
+            for row in section["rows"]:
+                name, *other_names = row["term"].split(", ")
+                yield from command_rows((name,), row["text"] + "".join(f" Also `{other}`." for other in other_names))
+
+
+def consul_commands():
+    yield "command of Consul", "effect"
+    for name, summary in re.findall(r"^  (\w[\w -]*?)  +(.+)", witan("consul", "--help", env={}), re.MULTILINE):
+        yield f"`consul {name}`", summary.replace("*", r"\*")
 
 
 def exit_codes():
@@ -99,14 +152,19 @@ def routes():
         yield f"`{path}{'…' if path.endswith('/') else ''}`", method, right_of(guard)
 
 
-TABLES = {"settings.md": settings, "command-line.md": exit_codes, "metrics.md": metrics, "consul-routes.md": routes,
-          "conditions.md": conditions.page_rows}
+TABLES = {"settings.md": [settings], "command-line.md": [own_commands, consul_commands, exit_codes],
+          "metrics.md": [metrics], "consul-routes.md": [routes], "conditions.md": [conditions.page_rows]}
 
 
 def current_text(page):
-    head, *rows = ["| " + " | ".join(cell.replace("|", r"\|") for cell in row) + " |\n" for row in TABLES[page]()]
-    head += "|---" * (head.count("|") - 1) + "|\n"
-    return (REFERENCE / page).read_text().split(head)[0] + head + "".join(rows)
+    """Finds each table by its first line, and replaces its rows."""
+    text = (REFERENCE / page).read_text()
+    for table in TABLES[page]:
+        head, *rows = ["| " + " | ".join(cell.replace("|", r"\|") for cell in row) + " |\n" for row in table()]
+        head += "|---" * (head.count("|") - 1) + "|\n"
+        before, after = text.split(head)
+        text = before + head + "".join(rows) + re.sub(r"\A(\|.*\n)*", "", after)
+    return text
 
 
 if __name__ == "__main__":

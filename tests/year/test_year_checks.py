@@ -60,7 +60,8 @@ def test_each_seed_has_every_event_in_an_order_of_its_own():
 
 
 def test_manual_has_the_time_and_the_events_for_an_operator():
-    page = (harness.REPOSITORY / "docs/reference/guarantees/year.md").read_text()
-    table = page.partition("## Events that need an operator")[2].partition("\n## ")[0]
+    page = (harness.REPOSITORY / "docs/internals/guarantees/year.md").read_text()
+    guide = (harness.REPOSITORY / "docs/learn/resuming.md").read_text()
+    table = guide.partition("## Events that need an operator")[2].partition("\n## ")[0]
     assert [line.split(" | ")[0][2:] for line in table.splitlines() if line.startswith("| ")][1:] == list(CAUSES)
     assert f"within {RESUME_S} s" in page

@@ -1,5 +1,5 @@
 // Broadcaster: writes the broadcasts of one sender, each at most once and in order (rule G5).
-// The numbered rules are in docs/reference/guarantees/messages.md.
+// The numbered rules are in docs/internals/guarantees/messages.md.
 #pragma once
 
 #include <cstddef>

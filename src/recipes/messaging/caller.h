@@ -3,7 +3,7 @@
 // The servers supply only the *view*: the list of the members and their addresses. A call goes directly to a member
 // over a *link*, a gRPC connection, so calls continue from the last view while no server answers. Each *attempt* of a
 // call ends with a Fate: the handler ran, did not run, or may have run. The fate decides about a retry. The guarantees
-// are G2 to G4 of docs/reference/guarantees/messages.md.
+// are G2 to G4 of docs/internals/guarantees/messages.md.
 #pragma once
 
 #include <cstddef>

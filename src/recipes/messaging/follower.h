@@ -1,5 +1,5 @@
 // Follower: reads and watches the keys of a group, and delivers its events in order (rule G5).
-// The numbered rules are in docs/reference/guarantees/messages.md.
+// The numbered rules are in docs/internals/guarantees/messages.md.
 #pragma once
 
 #include <memory>

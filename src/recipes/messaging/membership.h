@@ -1,5 +1,5 @@
 // Membership: keeps one id in a group, under the lease of a session (rule G1).
-// The numbered rules are in docs/reference/guarantees/messages.md.
+// The numbered rules are in docs/internals/guarantees/messages.md.
 #pragma once
 
 #include <optional>

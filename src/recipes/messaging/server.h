@@ -1,5 +1,5 @@
 // Server: accepts the calls to one member, and passes them to the application (rules G3 and G4).
-// The numbered rules are in docs/reference/guarantees/messages.md.
+// The numbered rules are in docs/internals/guarantees/messages.md.
 #pragma once
 
 #include <cstddef>

@@ -8,7 +8,7 @@
 //   2. a crashes, and returns with a copy of its disk that has 41:10. a is promoted again, so 41:10 is a ceiling.
 //   3. b returns with 41:100 (VersionsTest.RemovedReplicaRevealsAPrimaryWhoseDiskWentBack).
 //
-// The numbered rules are in docs/reference/guarantees/placement.md.
+// The numbered rules are in docs/internals/guarantees/placement.md.
 #pragma once
 
 #include <optional>

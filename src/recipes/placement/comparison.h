@@ -12,7 +12,7 @@
 //   - Any other replica stops the partition if its version shows that a primary has lost writes (ceilings.h).
 //
 // The holders with the highest version become *eligible*: only they may *claim* the slot of the primary. The rules are
-// those of docs/reference/guarantees/placement.md.
+// those of docs/internals/guarantees/placement.md.
 #pragma once
 
 #include <cstdint>

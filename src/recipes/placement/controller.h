@@ -1,5 +1,5 @@
 // Controller: takes part in the election of a placement's controller, and gives the orders while it leads (rule P3).
-// The numbered rules are in docs/reference/guarantees/placement.md.
+// The numbered rules are in docs/internals/guarantees/placement.md.
 #pragma once
 
 #include <memory>

@@ -14,7 +14,7 @@
 //   epoch     increases when a partition starts without a holder. The *founder* is the replica that starts it
 //   stand-in  a temporary replica outside the target
 //
-// The guarantees are P4, P5 and P7 of docs/reference/guarantees/placement.md.
+// The guarantees are P4, P5 and P7 of docs/internals/guarantees/placement.md.
 #pragma once
 
 #include <cstddef>

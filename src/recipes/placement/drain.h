@@ -2,7 +2,7 @@
 //
 // The drainer only writes a key that marks the participant, and then polls. The controller moves the replicas away. A
 // *holder* is a participant that is still recorded as having the data of a partition.
-// The numbered rules are in docs/reference/guarantees/placement.md.
+// The numbered rules are in docs/internals/guarantees/placement.md.
 #pragma once
 
 #include <cstddef>

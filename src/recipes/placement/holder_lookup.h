@@ -1,7 +1,7 @@
 // Finds the holders of one partition with their addresses and states, for a transition or for the primary (rule P10).
 //
 // A *holder* is a participant that is recorded as having the partition's data, so a new replica can copy from it.
-// The numbered rules are in docs/reference/guarantees/placement.md.
+// The numbered rules are in docs/internals/guarantees/placement.md.
 #pragma once
 
 #include <cstdint>

@@ -4,7 +4,7 @@
 // after it has copied the data, and removes a holder before it acknowledges a write without that holder. Each change is
 // a compare-and-swap of one key, fenced by the token of the primary's lock, its *slot*. A *ticket* names one run of a
 // replica, so that a late admission fails after a restart.
-// The numbered rules are in docs/reference/guarantees/placement.md.
+// The numbered rules are in docs/internals/guarantees/placement.md.
 #pragma once
 
 #include <optional>

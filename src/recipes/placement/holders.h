@@ -2,7 +2,7 @@
 //
 // The holders resemble Kafka's ISR. A *former* holder has left the set, but may still have older data. The *epoch*
 // increases when the partition goes on without its holders, and so may have lost writes.
-// The numbered rules are in docs/reference/guarantees/placement.md.
+// The numbered rules are in docs/internals/guarantees/placement.md.
 #pragma once
 
 #include <compare>

@@ -2,7 +2,7 @@
 //
 // A strict partition stays offline rather than start without its *holders*, the participants that have its data. These
 // transactions end that wait. A *skipped* holder was absent when a timeout promoted another holder (comparison.h).
-// The numbered rules are in docs/reference/guarantees/placement.md.
+// The numbered rules are in docs/internals/guarantees/placement.md.
 #pragma once
 
 #include <map>

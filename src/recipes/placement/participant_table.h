@@ -1,5 +1,5 @@
 // ParticipantTable: the controller's list of the participants of a placement. Decides when the replicas of an absent
-// participant are rebuilt elsewhere (P4 of docs/reference/guarantees/placement.md). No I/O and no clock.
+// participant are rebuilt elsewhere (P4 of docs/internals/guarantees/placement.md). No I/O and no clock.
 //
 // A running participant has a *registration*, a key with a lease. The controller copies the registration to a *record*
 // without a lease, so that an absent participant stays known, and a short restart moves no data:

@@ -6,7 +6,7 @@
 //
 // A state with a *bound*, such as the primary, needs a *slot*: a lock key under the participant's lease. The replica
 // *claims* (creates) the slot before it enters the state, and deletes the slot only after the program's *role* has
-// ended. Even a wrong order therefore makes no second primary (P1 of docs/reference/guarantees/placement.md).
+// ended. Even a wrong order therefore makes no second primary (P1 of docs/internals/guarantees/placement.md).
 //
 // The *holders* are the participants that are recorded as having a partition's data. A *leftover* is a replica of a
 // lost registration that is not offline yet. States are numbered from the highest, so 0 is the primary, and the

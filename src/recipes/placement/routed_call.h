@@ -1,5 +1,5 @@
 // Calls by partition: each goes to a replica of the partition, and again while it certainly did not run (rule P6).
-// The numbered rules are in docs/reference/guarantees/placement.md.
+// The numbered rules are in docs/internals/guarantees/placement.md.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 // Routes: the replicas that serve each partition, from the keys below Keys::views() alone (rule P6). No I/O.
-// The numbered rules are in docs/reference/guarantees/placement.md.
+// The numbered rules are in docs/internals/guarantees/placement.md.
 #pragma once
 
 #include <cstdint>

@@ -4,7 +4,7 @@
 // record. In other placements, the controller infers the holders: a replica joins when it has come up while a holder
 // served, and leaves when it fails or is offline while others take writes. A start without any holder begins a new
 // *epoch*. A replica *claims* a *slot*, a lock key, before it becomes the primary.
-// The numbered rules are in docs/reference/guarantees/placement.md.
+// The numbered rules are in docs/internals/guarantees/placement.md.
 #pragma once
 
 #include <cstdint>

@@ -2,7 +2,7 @@
 //
 // An *inquiry* is a key with which the controller asks for the version of a partition's data, so that it can promote
 // the replica with the newest data. The answer is written into the same key.
-// The numbered rules are in docs/reference/guarantees/placement.md.
+// The numbered rules are in docs/internals/guarantees/placement.md.
 #pragma once
 
 #include <cstddef>

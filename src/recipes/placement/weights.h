@@ -1,5 +1,5 @@
 // The weights of partitions and the capacities of participants, in the dimensions of a placement (rule P14).
-// The numbered rules are in docs/reference/guarantees/placement.md.
+// The numbered rules are in docs/internals/guarantees/placement.md.
 #pragma once
 
 #include <array>

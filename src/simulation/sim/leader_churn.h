@@ -4,7 +4,7 @@
 // and clients reconnect at random, too.
 //
 // At most a minority of the voters has failed at a time, apart from voters that are restarted. Every fault ends by
-// itself (docs/reference/guarantees/faults.md, leader churn).
+// itself (docs/internals/guarantees/faults.md, leader churn).
 #pragma once
 
 #include <array>

@@ -1,5 +1,5 @@
 // Nemesis: injects faults into a world at random times, at the rates of the plan. Each fault ends by itself, or
-// World::heal() ends it. docs/reference/guarantees/faults.md lists the limits of the faults.
+// World::heal() ends it. docs/internals/guarantees/faults.md lists the limits of the faults.
 #pragma once
 
 #include <memory>

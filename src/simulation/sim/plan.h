@@ -76,7 +76,7 @@ struct Clients {
   size_t value_bytes = 16;            // maximum, without the part that makes the value unique
 };
 
-// The average number of each fault in 100 seconds; 0: never. docs/reference/guarantees/faults.md describes the faults
+// The average number of each fault in 100 seconds; 0: never. docs/internals/guarantees/faults.md describes the faults
 // and their limits.
 struct FaultRates {
   int power_loss = 0;

@@ -1,5 +1,5 @@
 // The planner: a pure function from the hosts and the present layout to the next layout (rule P2).
-// The numbered rules are in docs/reference/guarantees/placement.md.
+// The numbered rules are in docs/internals/guarantees/placement.md.
 #pragma once
 
 #include <cstddef>

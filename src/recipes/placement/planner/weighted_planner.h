@@ -1,6 +1,6 @@
 // The planner for partitions with weights (rule P14). Packing is a hard problem, so the planner is a heuristic: it may
 // miss a layout that fits, or a better one.
-// The numbered rules are in docs/reference/guarantees/placement.md.
+// The numbered rules are in docs/internals/guarantees/placement.md.
 #pragma once
 
 #include <string>

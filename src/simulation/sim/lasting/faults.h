@@ -1,4 +1,4 @@
-// Faults of one member that do not end by themselves. docs/reference/guarantees/faults.md describes them.
+// Faults of one member that do not end by themselves. docs/internals/guarantees/faults.md describes them.
 #pragma once
 
 #include <cstdint>

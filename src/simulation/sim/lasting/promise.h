@@ -1,4 +1,4 @@
-// The times that docs/reference/guarantees/progress.md promises to each kind of client, at the default election
+// The times that docs/operate/lasting-faults.md promises to each kind of client, at the default election
 // timeout.
 #pragma once
 
