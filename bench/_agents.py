@@ -11,9 +11,9 @@ import time
 from collections.abc import Callable, Iterator
 
 import _servers
-import consul_agents
 import consul_server
 import harness
+from clients import consul_agents
 from waiting import eventually
 
 SERVICES = 50

@@ -14,12 +14,10 @@ from typing import Any
 
 import _servers
 
-import certificates
-import machines
-import metrics_page
-import recommended
-import zoo_cfg
 import zookeeper_server
+from clients import certificates, metrics_page
+from clusters import machines, recommended
+from foreign import zoo_cfg
 from waiting import eventually
 
 CLIENT_ADDRESSES = "10.10.0.0/16"  # hostOf() in deployed/connections.go

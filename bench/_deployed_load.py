@@ -11,9 +11,9 @@ from typing import Any
 import _servers
 from _deployed_clusters import Cluster, Witan
 
-import conda_forge
 import harness
-import machines
+from clusters import machines
+from foreign import conda_forge
 
 Figures = dict[str, float]
 

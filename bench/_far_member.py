@@ -17,9 +17,9 @@ import time
 from typing import Any
 
 import _servers  # noqa: F401 (makes tests/support importable)
-from long_link import LongLink
-from machines import Machine, network_in
-from recommended import ETCD_PORT, Recommended
+from clusters.long_link import LongLink
+from clusters.machines import Machine, network_in
+from clusters.recommended import ETCD_PORT, Recommended
 from waiting import eventually
 
 ROUND_TRIP_S = 0.15

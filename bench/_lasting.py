@@ -28,8 +28,8 @@ from _lasting_goals import FAULTS, ROLES, SYSTEMS, Cell
 from _lasting_results import Results
 
 import harness
-import real_consul
 import zookeeper_server
+from foreign import real_consul
 
 BUILD = pathlib.Path(harness.REPOSITORY, "build")
 ATTEMPTS = 2  # of a run that gives no result, as after an election during the start

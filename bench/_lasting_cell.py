@@ -20,7 +20,7 @@ import _lasting_systems
 from _lasting_goals import KINDS, Times, figures_of
 from _lasting_results import Run
 
-import lasting_faults
+from clusters import lasting_faults
 
 AFTER_S = 12  # longer than each client's interval of renewals, so that a client learns of a lost session
 TICK_S = 0.05

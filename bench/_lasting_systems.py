@@ -21,12 +21,9 @@ from _lasting_goals import KINDS
 
 import built_once
 import consul_server
-import curator_programs
-import lasting_faults
-import real_consul
-import recommended
-import zoo_cfg
 import zookeeper_server
+from clusters import lasting_faults, recommended
+from foreign import curator_programs, real_consul, zoo_cfg
 from waiting import eventually
 
 SOURCES = pathlib.Path(__file__).with_name("lasting")

@@ -12,10 +12,10 @@ import _h2load
 import _servers
 from _figures import Figure
 
-import consul_agents
 import harness
-import real_consul
 import zookeeper_server
+from clients import consul_agents
+from foreign import real_consul
 
 JAVA_WARM_UP_S = 8  # Java compiles frequently used code at run time
 CONSUL_READS = 4000

@@ -17,12 +17,12 @@ from typing import Any
 import _h2load
 import _servers
 
-import browser
 import client
 import consul_server
 import h2raw
 import harness
 import protos
+from clients import browser
 
 # Each page with a text that shows that its data has arrived.
 PAGES = {

@@ -23,7 +23,7 @@ import _requests
 import _servers
 import _steadiness
 
-import real_consul
+from foreign import real_consul
 
 PARTS = {
     "requests": _requests.run,

@@ -21,8 +21,8 @@ import tempfile
 import _servers
 import consul_server
 import harness
-import mesh
-import real_consul
+from clients import mesh
+from foreign import real_consul
 from waiting import eventually
 
 PAIRS = ("witan", "consul", "haproxy")

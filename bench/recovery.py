@@ -17,7 +17,7 @@ import crowd
 
 import client
 import harness
-from commands import witan
+from clients.commands import witan
 from waiting import eventually
 
 Rows = Iterator[tuple[str, float]]

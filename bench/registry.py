@@ -30,9 +30,9 @@ import urllib.request
 
 import _agents
 import _servers
-import consul_agents
 import consul_server
-import real_consul
+from clients import consul_agents
+from foreign import real_consul
 from waiting import eventually
 
 

@@ -15,8 +15,8 @@ import recovery
 
 import client
 import harness
-import object_store
-from commands import witan
+from clients.commands import witan
+from foreign import object_store
 
 
 def write_archive(folder: pathlib.Path, options: argparse.Namespace) -> None:

@@ -20,11 +20,10 @@ pytest.register_assert_rewrite("command_coverage")  # recommended.py imports thi
 
 import consul_server
 import harness
-import hosts
-import machines
-import real_consul
 import zookeeper_server
-from recommended import Recommended
+from clusters import hosts, machines
+from clusters.recommended import Recommended
+from foreign import real_consul
 
 pytest_plugins = ["command_coverage", "progress_lines", "temporary_files"]
 

@@ -1,4 +1,4 @@
-"""The index of the manual leads to every page. tests/cluster/test_manual_site.py tries the site itself."""
+"""The index of the manual leads to every page. tests/delivery/test_manual_site.py tries the site itself."""
 
 import manual_site
 import project

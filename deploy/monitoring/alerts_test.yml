@@ -1,5 +1,5 @@
 # For `promtool test rules`. Each alert fires on a sick member, and no alert fires on the series of a healthy one.
-# The alerts of conditions are tested with real members instead, in tests/cluster/test_conditions.py.
+# The alerts of conditions are tested with real members instead, in tests/monitoring/test_conditions.py.
 rule_files: [alerts.yml]
 evaluation_interval: 1m
 tests:

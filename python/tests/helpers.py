@@ -4,9 +4,9 @@ import contextlib
 import os
 import re
 
-import machines
 import witan
-from recommended import Recommended
+from clusters import machines
+from clusters.recommended import Recommended
 
 
 def ends_quietly(process, code=0):

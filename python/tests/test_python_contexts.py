@@ -6,10 +6,10 @@ import sys
 
 import pytest
 
-import machines
 import witan
+from clusters import machines
+from clusters.recommended import Recommended
 from helpers import with_package
-from recommended import Recommended
 
 
 def test_client_connects_with_a_file_a_name_or_the_selection(witan_server, tmp_path, monkeypatch):

@@ -6,9 +6,9 @@ import textwrap
 
 import pytest
 
-import machines
+from clusters import machines
+from clusters.recommended import Recommended
 from helpers import ends_quietly, with_package
-from recommended import Recommended
 
 # A child leaves by the exit() of C, which needs the lock of atexit().
 PRELUDE = """

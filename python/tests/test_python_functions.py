@@ -17,7 +17,7 @@ import harness
 import witan
 from helpers import application_of
 from library_package import run
-from page_commands import Page
+from pages.page_commands import Page
 from waiting import eventually, wait_for
 from witan._function_calls import decode_call
 

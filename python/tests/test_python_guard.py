@@ -11,11 +11,10 @@ import time
 
 import pytest
 
-import client_agents
-import consul_agents
 import harness
 import witan
-from commands import run_witan
+from clients import client_agents, consul_agents
+from clients.commands import run_witan
 from consul_server import call
 from waiting import eventually
 

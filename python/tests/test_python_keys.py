@@ -7,11 +7,11 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-import access
-import commands
 import harness
 import witan
-from certificates import Authority
+from clients import commands
+from clients.certificates import Authority
+from scenes import access
 from waiting import eventually
 
 

@@ -21,7 +21,7 @@ import virtual_environments
 import witan
 from helpers import application_of
 from library_package import run
-from page_commands import Page
+from pages.page_commands import Page
 
 PAGE, CLUSTER_PAGE = Page("learn/python.md"), Page("operate/cluster-file.md")
 EXAMPLES = "\n".join(re.findall(r"```python\n(.*?)```", PAGE.text, re.S))

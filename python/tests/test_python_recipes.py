@@ -8,9 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-import machines
 import witan
-from recommended import Recommended
+from clusters import machines
+from clusters.recommended import Recommended
 from waiting import eventually
 
 

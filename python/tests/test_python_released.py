@@ -4,11 +4,10 @@ import sys
 
 import pytest
 
-import released_state
-import releases
 import witan
+from earlier import released_state, releases
+from earlier.released_installation import PARTS
 from library_package import run
-from released_installation import PARTS
 
 
 @pytest.mark.parametrize("version, program", [

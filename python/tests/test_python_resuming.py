@@ -10,10 +10,10 @@ import time
 
 import pytest
 
-import machines
 import witan
+from clusters import machines
+from clusters.recommended import Recommended
 from helpers import ends_quietly, with_package
-from recommended import Recommended
 from waiting import eventually
 
 INSTANCE = witan.Instance("127.0.0.1", 8000)

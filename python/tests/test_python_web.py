@@ -14,7 +14,7 @@ import pytest
 import python_package
 import virtual_environments
 from helpers import application_of
-from page_commands import Page
+from pages.page_commands import Page
 from waiting import eventually
 
 # The servers give up a worker that starts slowly, as it can beside other tests.

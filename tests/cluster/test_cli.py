@@ -16,8 +16,8 @@ import pytest
 
 import harness
 import secure_etcd
-from commands import run_witan
-from hosts import Local
+from clients.commands import run_witan
+from clusters.hosts import Local
 
 ALL_BYTES = bytes(range(256))
 MISSING, NOT_OBTAINED, LOST = 4, 124, 125

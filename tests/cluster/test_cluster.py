@@ -11,7 +11,7 @@ import pytest
 import client
 import harness
 import protos
-from cluster_clients import Members, retried
+from clients.cluster_clients import Members, retried
 
 rpc = protos.rpc
 

@@ -8,10 +8,10 @@ import shutil
 
 import pytest
 
-import machines
-from page_commands import Page
-from page_machines import add_members, serve
-from recommended import User
+from clusters import machines
+from clusters.recommended import User
+from pages.page_commands import Page
+from pages.page_machines import add_members, serve
 
 PAGE, OPERATIONS = Page("operate/cluster-file.md"), Page("operate/operations.md")
 QUICK = " --hold-writes 100ms"

@@ -9,9 +9,9 @@ import subprocess
 import pytest
 
 import harness
-from machines import READY
-from page_commands import Page
-from recommended import Member
+from clusters.machines import READY
+from clusters.recommended import Member
+from pages.page_commands import Page
 from waiting import eventually
 
 PAGE = Page("operate/copies.md")

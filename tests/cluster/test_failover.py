@@ -7,7 +7,7 @@ import time
 import pytest
 
 import harness
-from cluster_clients import Members, retried
+from clients.cluster_clients import Members, retried
 
 # Long, so that a slow machine cannot hide that somebody waited for it.
 ELECTION_S = 4

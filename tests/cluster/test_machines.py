@@ -8,8 +8,8 @@ import time
 import pytest
 
 import harness
-import machine_faults
-from machines import READY, SEED
+from clusters import machine_faults
+from clusters.machines import READY, SEED
 from waiting import eventually
 
 

@@ -5,7 +5,7 @@ import contextlib
 import pytest
 
 import harness
-from cluster_clients import Members, retried
+from clients.cluster_clients import Members, retried
 
 
 @pytest.fixture

@@ -5,7 +5,7 @@ import types
 
 import pytest
 
-from machines import READY, SEED
+from clusters.machines import READY, SEED
 
 
 def start_listed(member, members, flags="--insecure-peers"):

@@ -5,11 +5,11 @@ import re
 
 import pytest
 
-from machines import READY, SEED
-from page_commands import Page
-from page_machines import Terminals, add_members
-from page_terminal import Terminal, read_page
-from recommended import User
+from clusters.machines import READY, SEED
+from clusters.recommended import User
+from pages.page_commands import Page
+from pages.page_machines import Terminals, add_members
+from pages.page_terminal import Terminal, read_page
 
 
 def steps_of(page):

@@ -9,7 +9,7 @@ import time
 import pytest
 
 import harness
-from cluster_clients import Members, retried
+from clients.cluster_clients import Members, retried
 
 
 @pytest.fixture

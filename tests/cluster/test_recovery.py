@@ -9,7 +9,7 @@ import pytest
 import client
 import harness
 import zk_client as zk
-from commands import run_witan
+from clients.commands import run_witan
 
 BUMP = 10**9
 

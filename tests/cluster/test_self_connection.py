@@ -9,8 +9,8 @@ import socket
 import pytest
 
 import consul_server
-import sites
-from commands import run_witan
+from clients.commands import run_witan
+from clusters import sites
 from waiting import eventually
 
 DEAD_PORT = 20000  # below the usual source ports, so that no server of the test has it

@@ -7,13 +7,12 @@ import subprocess
 
 import pytest
 
-import consul_agents
 import consul_server
 import harness
-import metrics_page
-from commands import run_witan, witan
-from console_calls import ask
-from machines import READY
+from clients import consul_agents, metrics_page
+from clients.commands import run_witan, witan
+from clients.console_calls import ask
+from clusters.machines import READY
 from waiting import eventually
 
 HANGING_SYNC = """

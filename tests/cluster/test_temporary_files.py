@@ -6,8 +6,8 @@ import sys
 
 import pytest
 
-import consul_agents
 import harness
+from clients import consul_agents
 from waiting import eventually
 
 FIXTURES = """

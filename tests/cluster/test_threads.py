@@ -9,7 +9,7 @@ import pytest
 
 import client
 import zk_client as zk
-from metrics_page import metrics
+from clients.metrics_page import metrics
 
 STARTS = 5
 

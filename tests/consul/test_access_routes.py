@@ -6,9 +6,9 @@ import re
 
 import pytest
 
-import access
 import harness
-from secured_consul import Key
+from scenes import access
+from scenes.secured_consul import Key
 
 # The token "revoked" had the rules of "right".
 EVERYBODY = {"nobody", "wrong", "revoked", "right", "root"}

@@ -8,10 +8,10 @@ import time
 import pytest
 
 import harness
-from client_agents import Agent, ConsulAgent
+from clients.client_agents import Agent, ConsulAgent
+from clients.dns_queries import dig
+from clusters.machines import READY
 from consul_server import call
-from dns_queries import dig
-from machines import READY
 from waiting import eventually
 
 # The lease of an agent, and the time in which it may report again.

@@ -11,8 +11,8 @@ import jwt
 import pytest
 
 import harness
-from certificates import Authority
-from secured_consul import ACL, ROOT, Key, KeyServer, add_method, new_agent, start_server
+from clients.certificates import Authority
+from scenes.secured_consul import ACL, ROOT, Key, KeyServer, add_method, new_agent, start_server
 from waiting import eventually
 
 KEY = Key()

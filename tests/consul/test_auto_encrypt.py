@@ -7,9 +7,9 @@ import subprocess
 
 import pytest
 
-import consul_agents
 import harness
-from secured_consul import ROOT, new_agent, start_server
+from clients import consul_agents
+from scenes.secured_consul import ROOT, new_agent, start_server
 from waiting import eventually
 
 

@@ -7,10 +7,10 @@ import pytest
 
 import client
 import consul_server
-from client_agents import Agent
-from commands import run_witan, witan
+from clients.client_agents import Agent
+from clients.commands import run_witan, witan
 from consul_server import restart
-from probed_servers import OK, Handler, checks, register, result, web_server
+from scenes.probed_servers import OK, Handler, checks, register, result, web_server
 from waiting import eventually
 
 BASIC = base64.b64encode(b"user:hidden-password").decode()

@@ -4,10 +4,10 @@ import json
 
 import pytest
 
-import access
 import consul_server
-from client_agents import Agent, ConsulAgent
-from dns_queries import dig
+from clients.client_agents import Agent, ConsulAgent
+from clients.dns_queries import dig
+from scenes import access
 from waiting import eventually
 
 MASTER = "11111111-1111-1111-1111-111111111111"

@@ -15,7 +15,7 @@ import pytest
 
 import consul_server
 import harness
-from probed_servers import checks, register, result, web_server
+from scenes.probed_servers import checks, register, result, web_server
 from waiting import eventually
 
 

@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 import harness
-from consul_commands import Agent, Granted
+from clients.consul_commands import Agent, Granted
 from consul_server import call
 from waiting import eventually
 

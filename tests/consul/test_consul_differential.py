@@ -5,10 +5,10 @@ import shutil
 
 import pytest
 
-import consul_agents
 import harness
-import real_consul
-from consul_differential import NO_SESSION, Generator, Known, Request, compare, differences
+from clients import consul_agents
+from foreign import real_consul
+from foreign.consul_differential import NO_SESSION, Generator, Known, Request, compare, differences
 from waiting import eventually
 
 NEWER = "Consul 1.21 answers as Witan does"

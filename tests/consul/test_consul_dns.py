@@ -14,7 +14,7 @@ import pytest
 
 import consul_server
 import harness
-from dns_queries import dig
+from clients.dns_queries import dig
 from waiting import eventually
 
 

@@ -12,7 +12,7 @@ from hashlib import sha256
 
 import pytest
 
-from consul_commands import Agent, Granted
+from clients.consul_commands import Agent, Granted
 from waiting import eventually
 
 

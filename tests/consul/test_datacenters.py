@@ -9,18 +9,16 @@ import time
 
 import pytest
 
-import certificates
-import consul_agents
 import consul_server
 import harness
-import mesh
-import sites
-from access_consul import ask
-from consul_agents import dig
+from clients import certificates, consul_agents, mesh
+from clients.consul_agents import dig
+from clients.mesh import answer_at, consul, run
+from clusters import machines
 from consul_server import call
-from mesh import answer_at, consul, run
+from foreign.access_consul import ask
+from scenes.wan_servers import MANAGER, wan_server
 from waiting import eventually
-from wan_servers import MANAGER, wan_server
 
 
 @pytest.fixture
@@ -292,10 +290,11 @@ class FarServer(consul_server.ConsulServer):
 
 @contextlib.contextmanager
 def far_clusters(tmp_path, authorities, size):
-    """Yields the two sites, each with the fields `cluster`, `member` and `urls`."""
-    with sites.linked() as pair, contextlib.ExitStack() as stack:
+    """Yields the machines of two sites, each with the fields `cluster`, `member` and `urls`."""
+    with machines.network_in(tmp_path) as network, contextlib.ExitStack() as stack:
+        pair = network.add("site1", "site2")
         for number, site in enumerate(pair, 1):
-            with site:
+            with site.inside():
                 site.cluster = harness.Cluster("witan", size, tmp_path / f"dc{number}", None, FarServer)
             site.member = site.cluster[0]
             site.urls = ",".join(f"https://{site.address}:{one.client_port.number}" for one in site.cluster.servers)
@@ -303,7 +302,7 @@ def far_clusters(tmp_path, authorities, size):
         for number, (site, authority) in enumerate(zip(pair, authorities, strict=True), 1):
             names = (f"--consul-datacenter=dc{number}", "--primary-datacenter=dc1")
             site.cluster.options.extra = (*names, *links, *authority.server_flags(f"dc{number}"))
-            with site:
+            with site.inside():
                 stack.enter_context(site.cluster)
         yield pair
 
@@ -313,7 +312,7 @@ def new_authority(directory):
 
 
 def test_link_needs_a_certificate_of_a_trusted_authority(tmp_path):
-    with far_clusters(tmp_path, [new_authority(tmp_path / name) for name in "ab"], 1) as (one, two), one:
+    with far_clusters(tmp_path, [new_authority(tmp_path / name) for name in "ab"], 1) as (one, two), one.inside():
         eventually(lambda: "its certificate is not valid" in one.member.get("/v1/kv/a?dc=dc2").text)
         with socket.create_connection((two.address, two.member.client_port.number), timeout=20) as plain:
             request = b"GET /v1/internal/datacenter/replica HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n"
@@ -326,34 +325,34 @@ def test_clusters_serve_through_a_cut_link_fail_over_and_converge(scene, tmp_pat
     tls = authority.client_flags("mirror")
 
     def data(site):
-        with site:
+        with site.inside():
             keys = mesh.json_lines(run("get", "/data/", "--prefix", "--json", "--endpoints", site.urls, *tls))
         return [(one["key"], one["value"]) for one in keys]
 
     def write(site, *words):
-        with site:
+        with site.inside():
             run(*words, "--endpoints", site.member.endpoint, *tls)
 
     with far_clusters(tmp_path, [authority] * 2, 3) as (one, two):
-        with two:
+        with two.inside():
             register(two.member, "web", "10.0.0.2")
             to = [word.replace("--", "--to-", 1) for word in tls]
             flags = ("--endpoints", one.urls, *tls, "--to", two.member.endpoint, *to)
             mirror = scene.start("mirror", harness.require_witan(), "mirror", "/data/", *flags)
         for name in "abc":
             write(one, "put", f"/data/{name}", "before")
-        with one:
+        with one.inside():
             register(one.member, "web", "10.0.0.1")
             add_query(one.member, "web", NearestN=1)
             one.member.put("/v1/agent/service/maintenance/web?enable=true")
             eventually(lambda: addresses(one.member, "web.query.consul") == ["10.0.0.2"])
         eventually(lambda: len(data(two)) == 3)
 
-        two.cut()
+        two.network.cut(two)
         write(one, "put", "/data/a", "during")
         write(one, "del", "/data/b")
         write(two, "put", "/own", "during")
-        with one:
+        with one.inside():
             consul(one.member, "intention create", "-deny", "web", "db")
             eventually(lambda: executed(one.member, "web") == ("dc1", 1, 0))
             begun = time.monotonic()
@@ -361,17 +360,17 @@ def test_clusters_serve_through_a_cut_link_fail_over_and_converge(scene, tmp_pat
             assert time.monotonic() - begun < 3  # does not wait for the timeout of a connection
             one.member.put("/v1/agent/service/maintenance/web?enable=false")
             assert addresses(one.member, "web.query.consul") == ["10.0.0.1"]
-        with two:
+        with two.inside():
             two.member.put("/v1/kv/a", "local")
             assert addresses(two.member, "web.service.consul") == ["10.0.0.2"]
             consul(two.member, "intention check", "web", "db")
             assert "dc1" in consul(two.member, "intention create", "a", "b", code=1)
         mirror.says("trying again")
 
-        two.heal()
+        two.network.heal(two)
         eventually(lambda: data(two) == data(one), 40)
         assert len(data(two)) == 2
-        with two:
+        with two.inside():
             eventually(lambda: two.member.get("/v1/connect/intentions").json)
-        with one:
+        with one.inside():
             eventually(lambda: one.member.get("/v1/kv/a?dc=dc2&raw").text == "local")

@@ -4,7 +4,7 @@ import pytest
 from kazoo.exceptions import NoAuthError
 from kazoo.security import make_acl
 
-from recommended import CONSUL_PORT
+from clusters.recommended import CONSUL_PORT
 
 
 @pytest.fixture(scope="module")

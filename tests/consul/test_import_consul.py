@@ -6,9 +6,9 @@ import os
 
 import pytest
 
-from commands import run_witan
-from recommended import CONSUL_PORT
-from secured_consul import ACL, ROOT, Agent, Key, add_method, start_server
+from clients.commands import run_witan
+from clusters.recommended import CONSUL_PORT
+from scenes.secured_consul import ACL, ROOT, Agent, Key, add_method, start_server
 
 
 class ByContext:

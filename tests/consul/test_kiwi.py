@@ -5,8 +5,8 @@ import subprocess
 import pytest
 
 import harness
-import maven
-from secured_consul import start_server
+from foreign import maven
+from scenes.secured_consul import start_server
 
 pytestmark = [pytest.mark.accept, pytest.mark.agent]
 

@@ -8,9 +8,9 @@ import ssl
 
 import pytest
 
-import machines
-import mesh
-from recommended import CONSUL_PORT, ETCD_PORT, Recommended
+from clients import mesh
+from clusters import machines
+from clusters.recommended import CONSUL_PORT, ETCD_PORT, Recommended
 from waiting import eventually
 
 PAGE = "datacenters.md"

@@ -6,13 +6,12 @@ import subprocess
 
 import pytest
 
-import access
-import access_consul
-import consul_agents
 import harness
-import mesh
+from clients import consul_agents, mesh
+from clients.mesh import answer_at, consul, run
 from consul_server import call, restart
-from mesh import answer_at, consul, run
+from foreign import access_consul
+from scenes import access
 from waiting import eventually
 
 MANAGER = "11111111-2222-3333-4444-555555555555"

@@ -8,11 +8,11 @@ import tempfile
 
 import pytest
 
-import conda_forge
 import harness
-import sites
+from clusters import sites
 from consul_server import call
-from secured_consul import ROOT, start_server
+from foreign import conda_forge
+from scenes.secured_consul import ROOT, start_server
 from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.moving, pytest.mark.timeout(900)]
@@ -71,9 +71,7 @@ class Nomad(harness.Server):
 
 def test_a_job_reads_kv_and_registers_its_service_by_its_workload_identity(stack, tmp_path):
     program = conda_forge.installed("nomad", "1.11.3") / "bin/nomad"
-    site = stack.enter_context(sites.Site("127.0.0.1"))
-    stack.callback(os.close, site.namespace)
-    site.run("ip link set lo up")
+    stack.enter_context(sites.alone())
     consul = start_server(stack, tmp_path)
     rules = ('agent_prefix "" { policy = "read" } node_prefix "" { policy = "write" } '
              'service_prefix "" { policy = "write" }')

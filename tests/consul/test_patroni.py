@@ -5,9 +5,9 @@ import time
 
 import pytest
 
-import consul_agents
 import consul_server
-from patroni_node import RETRY_S, Patroni, new_directory
+from clients import consul_agents
+from foreign.patroni_node import RETRY_S, Patroni, new_directory
 from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.agent]

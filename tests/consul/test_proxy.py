@@ -12,11 +12,11 @@ import threading
 
 import pytest
 
-import conda_forge
 import consul_server
-import mesh
+from clients import mesh
+from clients.mesh import answer_at, consul, exchange
 from consul_server import call
-from mesh import answer_at, consul, exchange
+from foreign import conda_forge
 from waiting import eventually
 
 TRAEFIK = "3.7.1"

@@ -5,9 +5,9 @@ import concurrent.futures
 import pytest
 
 import consul_server
-import mesh
-import sites
-from mesh import answer_at, exchange
+from clients import mesh
+from clients.mesh import answer_at, exchange
+from clusters import machines
 from waiting import eventually
 
 
@@ -35,15 +35,17 @@ def test_connections_outlast_new_timeouts_and_swapped_ports(tmp_path):
 
 
 @pytest.mark.long
-def test_vanished_machine_ends_connections_and_a_stalled_reader_does_not(tmp_path):
-    with sites.linked() as (near, far), near, mesh.Scene(tmp_path) as scene:
+def test_vanished_machine_ends_connections_and_a_stalled_reader_does_not(tmp_path, stack):
+    network = stack.enter_context(machines.network_in(tmp_path))
+    near, far = network.add("near", "far")
+    with near.inside(), mesh.Scene(tmp_path) as scene:
         cluster = consul_server.cluster(1, tmp_path)
         server = cluster[0]
         server.consul_listen = f"{near.address}:{server.consul_port.number}"
         scene.enter_context(cluster)
 
         def connection_to(name, site, public):
-            with site:
+            with site.inside():
                 local = scene.enter_context(mesh.Echo(name)).port
                 flags = ("-service", name, "-listen", f"{site.address}:{public}", "-service-addr", f"127.0.0.1:{local}")
                 scene.proxy([server], *flags).says("taking the connections")
@@ -59,7 +61,7 @@ def test_vanished_machine_ends_connections_and_a_stalled_reader_does_not(tmp_pat
         sender = scene.enter_context(concurrent.futures.ThreadPoolExecutor())
         sender.submit(stalled.sendall, lines)
         idle, busy = connection_to("idle", far, 7001), connection_to("busy", far, 7002)
-        far.cut()
+        network.cut(far)
         busy.sendall(b"lost\n")
         for connection in (idle, busy):
             with pytest.raises(ConnectionResetError):

@@ -4,10 +4,10 @@ import socket
 
 import pytest
 
-import mesh
-from commands import run_witan
-from mesh import answer_at, consul, exchange
-from metrics_page import metrics
+from clients import mesh
+from clients.commands import run_witan
+from clients.mesh import answer_at, consul, exchange
+from clients.metrics_page import metrics
 from waiting import eventually
 
 SERVICE = """service {

@@ -6,8 +6,8 @@ import re
 import pytest
 
 import harness
-from consul_differential import Known, Request, differences
-from secured_consul import start_server
+from foreign.consul_differential import Known, Request, differences
+from scenes.secured_consul import start_server
 
 NEWER = "Consul 1.21 answers as Witan does"
 NONE = '"<absent>"'

@@ -5,9 +5,9 @@ import socket
 
 import pytest
 
-from commands import witan
-from dns_queries import dig
-from secured_consul import ACL, ROOT, new_agent, start_server
+from clients.commands import witan
+from clients.dns_queries import dig
+from scenes.secured_consul import ACL, ROOT, new_agent, start_server
 from waiting import eventually
 
 OPEN = {"acl": {}}

@@ -2,8 +2,8 @@
 
 import pytest
 
-import access
-from client_agents import Agent
+from clients.client_agents import Agent
+from scenes import access
 from waiting import eventually
 
 

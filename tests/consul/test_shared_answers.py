@@ -10,10 +10,10 @@ import os
 import pytest
 
 import consul_server
-import machines
-import mesh
-import releases
-from recommended import ETCD_PORT, Recommended
+from clients import mesh
+from clusters import machines
+from clusters.recommended import ETCD_PORT, Recommended
+from earlier import releases
 from waiting import eventually
 
 INSTANCES = 120

@@ -6,9 +6,9 @@ import socket
 
 import pytest
 
-import consul_agents
 import harness
-import releases
+from clients import consul_agents
+from earlier import releases
 from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.released, pytest.mark.timeout(600)]

@@ -8,13 +8,13 @@ import pytest
 import client
 import consul_server
 import debian_root
-import guest
 import harness
-import mixed_load
 import portable_build
 import project
 import release_files
 import zk_client as zk
+from clients import mixed_load
+from clusters import guest
 from library_package import run
 from waiting import eventually
 

@@ -8,8 +8,8 @@ import pytest
 import yaml
 
 import harness
-from commands import witan
-from kubernetes_bed import programs_of
+from clients.commands import witan
+from clusters.kubernetes_bed import programs_of
 from library_package import run
 
 pytestmark = pytest.mark.long

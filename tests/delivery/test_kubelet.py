@@ -10,10 +10,10 @@ import pytest
 from installation import MEMBERS, Installation
 
 import harness
-import object_store
 import release_files
-from guest import HOST
-from kubernetes_bed import Bed
+from clusters.guest import HOST
+from clusters.kubernetes_bed import Bed
+from foreign import object_store
 
 pytestmark = [pytest.mark.accept, pytest.mark.packaged]
 

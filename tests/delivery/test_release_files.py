@@ -8,18 +8,16 @@ import zipfile
 
 import pytest
 
-import certificates
-import conda_forge
 import consul_server
 import harness
 import install
-import mixed_load
-import object_store
 import release_archive
 import release_files
-from commands import witan
+from clients import certificates, mixed_load
+from clients.commands import witan
+from foreign import conda_forge, object_store
 from library_package import run
-from probed_servers import checks
+from scenes.probed_servers import checks
 from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.packaged]

@@ -8,7 +8,7 @@ import shutil
 import pytest
 
 import release_files
-from guest import ADDRESS, SHELL_SERVER, Guest
+from clusters.guest import ADDRESS, SHELL_SERVER, Guest
 from library_package import run
 from waiting import eventually
 

@@ -4,11 +4,11 @@ import time
 
 import pytest
 
-import access
 import client
 import consul_server
 import harness
-import releases
+from earlier import releases
+from scenes import access
 from waiting import eventually
 
 TOKEN_TTL_S = 2

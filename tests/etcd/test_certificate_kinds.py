@@ -6,9 +6,9 @@ import pytest
 from cryptography import x509
 
 import harness
-import security_probes
-from certificates import openssl
-from commands import run_witan
+from clients.certificates import openssl
+from clients.commands import run_witan
+from foreign import security_probes
 
 CA = "basicConstraints=critical,CA:TRUE"
 LEAF = "basicConstraints=CA:FALSE\nsubjectAltName=IP:127.0.0.1,DNS:a.test"

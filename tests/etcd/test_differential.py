@@ -10,12 +10,12 @@ import os
 import queue
 
 import differential
-import gateway
 import grpc
 import harness
-import originals
 import protos
 import pytest
+from clients import gateway
+from foreign import originals
 
 import client
 

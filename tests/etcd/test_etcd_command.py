@@ -9,13 +9,13 @@ import subprocess
 
 import pytest
 
-import access
 import client
 import consul_server
 import harness
-from certificates import Authority
-from commands import witan
-from etcd_command import WitanAsEtcd, witan_as_etcd
+from clients.certificates import Authority
+from clients.commands import witan
+from clients.etcd_command import WitanAsEtcd, witan_as_etcd
+from scenes import access
 from waiting import eventually
 
 

@@ -9,14 +9,14 @@ import struct
 import grpc
 import pytest
 
-import access
 import client
 import consul_server
 import differential
 import harness
 import zk_client as zk
-from commands import witan
-from etcd_command import WitanAsEtcd, import_into, restore_into_etcd
+from clients.commands import witan
+from clients.etcd_command import WitanAsEtcd, import_into, restore_into_etcd
+from scenes import access
 from waiting import eventually
 
 ROOT = "--user=root:" + access.password_of("root")

@@ -9,13 +9,13 @@ import re
 import socket
 import subprocess
 
-import access
 import consul_server
-import gateway
 import h2raw
-import originals
 import pytest
-from certificates import Authority
+from clients import gateway
+from clients.certificates import Authority
+from foreign import originals
+from scenes import access
 from waiting import eventually
 
 import client

@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-import conda_forge
+from foreign import conda_forge
 
 pytestmark = [pytest.mark.accept, pytest.mark.etcd]
 

@@ -11,7 +11,7 @@ import pytest
 
 import client
 import harness
-from metrics_page import ask, metrics
+from clients.metrics_page import ask, metrics
 
 KEY_METRICS = [  # used by etcd's public dashboards and alerts
     "etcd_server_has_leader", "etcd_server_leader_changes_seen_total", "etcd_server_proposals_committed_total",

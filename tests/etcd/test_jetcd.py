@@ -4,9 +4,9 @@ import time
 
 import pytest
 
-import access
 import harness
-import maven
+from foreign import maven
+from scenes import access
 from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.etcd, pytest.mark.timeout(900)]

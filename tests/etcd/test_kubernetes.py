@@ -8,11 +8,11 @@ import subprocess
 import pytest
 import yaml
 
-import conda_forge
 import harness
-from commands import witan
-from etcd_command import import_into, restore_into_etcd, witan_as_etcd
-from kube_apiserver import VERSION, KubeApiServer
+from clients.commands import witan
+from clients.etcd_command import import_into, restore_into_etcd, witan_as_etcd
+from foreign import conda_forge
+from foreign.kube_apiserver import VERSION, KubeApiServer
 from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.etcd]

@@ -6,13 +6,13 @@ import time
 import grpc
 import pytest
 
-import access
-import gateway
 import harness
-import releases
 import zk_client as zk
-from commands import witan
+from clients import gateway
+from clients.commands import witan
 from consul_server import leader_of
+from earlier import releases
+from scenes import access
 from waiting import eventually
 
 TTL_S = 4

@@ -5,11 +5,11 @@ import time
 
 import pytest
 
-import access
 import consul_server
 import harness
-from etcd_command import WitanAsEtcd
-from patroni_node import RETRY_S, Patroni, new_directory
+from clients.etcd_command import WitanAsEtcd
+from foreign.patroni_node import RETRY_S, Patroni, new_directory
+from scenes import access
 from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.etcd]

@@ -12,10 +12,10 @@ import client
 import h2raw
 import harness
 import protos
-from certificates import Authority, openssl
-from commands import witan
+from clients.certificates import Authority, openssl
+from clients.commands import witan
+from clients.etcd_command import WitanAsEtcd, import_into
 from consul_server import call
-from etcd_command import WitanAsEtcd, import_into
 
 
 class SecurePeer(WitanAsEtcd):

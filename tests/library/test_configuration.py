@@ -10,10 +10,10 @@ import struct
 
 import pytest
 
-import access
 import harness
 import library_package
-from hosts import Local
+from clusters.hosts import Local
+from scenes import access
 from waiting import eventually
 
 TIMEOUT_S = 60

@@ -9,9 +9,9 @@ import time
 
 import pytest
 
-import certificates
 import harness
 import secure_etcd
+from clients import certificates
 from waiting import eventually
 
 ROOT = "--user=root:secret"

@@ -11,7 +11,7 @@ import pytest
 from test_library_docs import PAGES, programs
 
 import library_package
-from page_commands import Page
+from pages.page_commands import Page
 from waiting import eventually
 
 pytestmark = pytest.mark.long

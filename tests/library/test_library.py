@@ -9,8 +9,8 @@ import pytest
 import harness
 import library_package
 import secure_etcd
+from clusters.machines import READY
 from library_package import TEST_PROGRAM
-from machines import READY
 
 PROGRAM = """
 #include <witan/witan.h>

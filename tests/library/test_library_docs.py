@@ -6,7 +6,7 @@ import pytest
 
 import harness
 import library_package
-from page_commands import Page
+from pages.page_commands import Page
 
 PAGES = sorted((harness.REPOSITORY / "docs/learn/library").glob("*.md"))
 BLOCK = re.compile(r"^```(\w*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)

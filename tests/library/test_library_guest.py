@@ -7,7 +7,7 @@ import pytest
 import harness
 import library_package
 import secure_etcd
-from certificates import Authority
+from clients.certificates import Authority
 from library_package import run
 from waiting import eventually
 

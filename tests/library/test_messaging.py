@@ -15,7 +15,7 @@ import pytest
 import harness
 import library_package
 import protos
-from hosts import host_of
+from clusters.hosts import host_of
 from waiting import eventually, wait_for
 
 TIMEOUT_S = 30

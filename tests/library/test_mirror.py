@@ -10,10 +10,10 @@ import pytest
 
 import client
 import harness
-import mesh
-import releases
+from clients import mesh
+from clients.mesh import run
 from consul_server import call
-from mesh import run
+from earlier import releases
 from waiting import eventually, wait_for
 
 CHECKPOINT = b"/witan/mirrors/%2fa%2f*/checkpoint"

@@ -11,8 +11,8 @@ import subprocess
 import pytest
 
 import harness
-from cluster_clients import retried
-from placements import LIMIT_S, RECORD, Placement, check_hand_overs, line_with, member, primaries, replicas
+from clients.cluster_clients import retried
+from clients.placements import LIMIT_S, RECORD, Placement, check_hand_overs, line_with, member, primaries, replicas
 
 WRITER_MODEL = {
     "states": [{"name": "writer", "bound": 1}, {"name": "reader"}, {"name": "loading"}, {"name": "idle"}],

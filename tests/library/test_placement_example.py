@@ -13,9 +13,9 @@ import pytest
 
 import harness
 import library_package
-import sharded_counters
-from placements import epochs, holders
-from sharded_counters import LIMIT_S, PARTITIONS, Load
+from clients.placements import epochs, holders
+from scenes import sharded_counters
+from scenes.sharded_counters import LIMIT_S, PARTITIONS, Load
 
 pytestmark = pytest.mark.long
 

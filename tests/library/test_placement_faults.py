@@ -6,7 +6,7 @@ import pytest
 
 import harness
 import library_package
-from commands import witan
+from clients.commands import witan
 
 LIMIT_S = 60
 

@@ -5,7 +5,7 @@ import shlex
 import pytest
 
 import harness
-from placements import LIMIT_S, Placement, epochs, holders, line_with, member, primaries, replicas
+from clients.placements import LIMIT_S, Placement, epochs, holders, line_with, member, primaries, replicas
 from waiting import eventually
 
 # Saves the variables of the last transition to each state.

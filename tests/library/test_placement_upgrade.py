@@ -2,8 +2,8 @@
 
 import pytest
 
-import releases
-from placements import LIMIT_S, Placement, check_hand_overs, epochs, holders, line_with, primaries, replicas
+from clients.placements import LIMIT_S, Placement, check_hand_overs, epochs, holders, line_with, primaries, replicas
+from earlier import releases
 
 pytestmark = [pytest.mark.accept, pytest.mark.released, pytest.mark.parametrize("release", ["d5b3b0e"])]
 

@@ -5,8 +5,8 @@ import shlex
 
 import pytest
 
-import releases
-from placements import LIMIT_S, Placement, epochs, holders, line_with, primaries
+from clients.placements import LIMIT_S, Placement, epochs, holders, line_with, primaries
+from earlier import releases
 
 
 @pytest.fixture

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from placements import Placement, replicas
+from clients.placements import Placement, replicas
 
 
 @pytest.fixture

@@ -8,10 +8,10 @@ import subprocess
 
 import pytest
 
-import access
 import consul_server
 import harness
 from processes import Family, runs
+from scenes import access
 from waiting import eventually
 
 TIMEOUT_S = 60

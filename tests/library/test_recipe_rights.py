@@ -7,12 +7,12 @@ import re
 import kazoo.client
 import pytest
 
-import access
 import client
 import harness
 import library_package
 import protos
-from dns_queries import dig
+from clients.dns_queries import dig
+from scenes import access
 from waiting import eventually, wait_for
 
 TABLE = (harness.REPOSITORY / "docs/operate/security.md").read_text().split("### Recipes")[1].split("\n#")[0]

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 import harness
-from commands import run_witan, witan
+from clients.commands import run_witan, witan
 from waiting import eventually, wait_for
 
 # Listens after a line of input, and ends with the code 7 at SIGTERM.

@@ -13,7 +13,7 @@ import consul_server
 import harness
 import library_package
 import zookeeper_server
-from curator_programs import JARS, JAVAC, QUICK_START, QUICK_TOOL
+from foreign.curator_programs import JARS, JAVAC, QUICK_START, QUICK_TOOL
 from library_package import PROGRAMS, TESTS, run
 from waiting import eventually
 

@@ -8,8 +8,7 @@ import pytest
 
 import harness
 import library_package
-import released_library
-import releases
+from earlier import released_library, releases
 from library_package import run
 
 RELEASED = library_package.TESTS / "released"

@@ -10,7 +10,7 @@ import pytest
 import client
 import harness
 import library_package
-from hosts import Local
+from clusters.hosts import Local
 
 TIMEOUT_S = 30  # for lines that come after the end of a lease
 

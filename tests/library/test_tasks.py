@@ -9,7 +9,7 @@ import pytest
 
 import harness
 import library_package
-from task_queues import LIMIT_S, Queue
+from clients.task_queues import LIMIT_S, Queue
 from waiting import eventually
 
 

@@ -8,7 +8,7 @@ import pytest
 
 import harness
 import library_package
-from cluster_clients import Members, retried
+from clients.cluster_clients import Members, retried
 
 TASKS = 10_000
 LIMIT_S = 120

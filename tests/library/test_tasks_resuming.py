@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from task_queues import LIMIT_S, Queue
+from clients.task_queues import LIMIT_S, Queue
 from waiting import eventually, wait_for
 
 pytestmark = [pytest.mark.long, pytest.mark.soak]

@@ -5,8 +5,8 @@ import json
 
 import pytest
 
-import releases
-from task_queues import LIMIT_S, Queue
+from clients.task_queues import LIMIT_S, Queue
+from earlier import releases
 from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.released]

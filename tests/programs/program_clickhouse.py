@@ -5,11 +5,11 @@ ClickHouse never resumes a session, but opens a new one. So these programs hold 
 
 import subprocess
 
-import conda_forge
 import connect_page
 import debian_root
 import virtual_environments
 from connected_program import Program, fetch
+from foreign import conda_forge
 from programs_of_zookeeper import HERE
 
 PORTS = (8123, 8124)

@@ -2,8 +2,8 @@
 
 import shutil
 
-import maven
 from connected_program import Program
+from foreign import maven
 from programs_of_zookeeper import HERE, JAVA
 
 PAGE = """

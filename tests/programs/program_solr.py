@@ -4,8 +4,8 @@ import io
 import json
 import zipfile
 
-import maven
 from connected_program import Program, fetch
+from foreign import maven
 from programs_of_zookeeper import HERE, JAVA
 
 PORTS = (8983, 8984)

@@ -4,9 +4,8 @@ import json
 import re
 import time
 
-import conda_forge
-import maven
 from connected_program import Program, fetch
+from foreign import conda_forge, maven
 from programs_of_zookeeper import HERE, JAVA
 
 VAULT = "2.0.1"

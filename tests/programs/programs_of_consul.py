@@ -6,9 +6,8 @@ import urllib.parse
 
 import yaml
 
-import conda_forge
-import real_consul
 from connected_program import Program, fetch
+from foreign import conda_forge, real_consul
 
 TRAEFIK = "3.7.1"
 PROMETHEUS = "2.34.0"  # of conda-forge, because Debian's build lacks consul_sd_configs

@@ -6,10 +6,8 @@ import shlex
 
 import yaml
 
-import conda_forge
-import kube_apiserver
-import patroni_node
 from connected_program import PATIENCE_S, Program, fetch
+from foreign import conda_forge, kube_apiserver, patroni_node
 from waiting import eventually
 
 

@@ -4,9 +4,9 @@ import json
 import pathlib
 import re
 
-import maven
 from connected_program import PATIENCE_S, Program
-from curator_programs import QUICK_START
+from foreign import maven
+from foreign.curator_programs import QUICK_START
 
 HERE = pathlib.Path(__file__).parent
 JAVA = f"/usr/bin/java {' '.join(QUICK_START)} -Xmx400m -Dorg.slf4j.simpleLogger.showDateTime=true"

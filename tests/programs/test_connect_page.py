@@ -3,9 +3,10 @@
 import pytest
 
 import connect_page
-import machines
 from cluster_operations import Operations
-from patroni_node import new_directory
+from clusters import machines
+from clusters.recommended import Recommended
+from foreign.patroni_node import new_directory
 from program_clickhouse import Chdb, DebianClickHouse
 from program_jetcd import Jetcd
 from program_solr import Solr
@@ -13,7 +14,6 @@ from programs_behind_agent import Spring, Vault
 from programs_of_consul import Consul, Prometheus, Traefik
 from programs_of_etcd import Etcdctl, Kubernetes, PatroniPair
 from programs_of_zookeeper import Curator, Kafka
-from recommended import Recommended
 
 THROUGH_SILENCE = (Curator, Solr, Chdb, DebianClickHouse, Jetcd, Vault, Spring)
 PROGRAMS = (Kubernetes, Kafka, *THROUGH_SILENCE, PatroniPair, Traefik, Prometheus, Consul, Etcdctl)

@@ -10,8 +10,8 @@ from kazoo.exceptions import NoAuthError, NoNodeError
 
 import connect_page
 import zk_client as zk
-from machines import READY, SEED
-from recommended import CONSUL_PORT, ETCD_PORT, ZOOKEEPER_PORT, Recommended
+from clusters.machines import READY, SEED
+from clusters.recommended import CONSUL_PORT, ETCD_PORT, ZOOKEEPER_PORT, Recommended
 from waiting import eventually
 
 

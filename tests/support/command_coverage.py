@@ -12,7 +12,7 @@ import shlex
 import pytest
 
 import harness
-from commands import witan
+from clients.commands import witan
 
 TEST_NAME = "test_every_command_has_run_on_the_recommended_cluster"
 

@@ -11,7 +11,7 @@ import time
 import yaml
 
 import harness
-from commands import witan
+from clients.commands import witan
 
 ALERTS_FILE = harness.REPOSITORY / "deploy/monitoring/alerts.yml"
 MARK = "      # tests/support/generated_pages.py writes the further rules from src/services/status/conditions.cc.\n"

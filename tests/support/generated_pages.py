@@ -9,7 +9,7 @@ import runpy
 
 import conditions
 import harness
-from commands import witan
+from clients.commands import witan
 
 REFERENCE = harness.REPOSITORY / "docs" / "reference"
 FOREIGN_COMMANDS = runpy.run_path(str(harness.REPOSITORY / "packaging/man_pages.py"))["FOREIGN_COMMANDS"]

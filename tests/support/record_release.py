@@ -13,12 +13,9 @@ import tempfile
 
 import client
 import library_package
-import random_commands
-import released_library
-import released_state as state
-import releases
-import replay
 import zk_client as zk
+from earlier import released_state as state
+from earlier import random_commands, released_library, releases, replay
 from waiting import eventually
 
 

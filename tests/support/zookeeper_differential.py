@@ -15,9 +15,9 @@ import bisect
 import time
 from typing import NamedTuple
 
-import originals
 import zk_client as zk
 import zookeeper_server
+from foreign import originals
 from zookeeper_script import Call, Point, Step
 
 NAMES = ("the original", "the subject")

@@ -19,7 +19,7 @@ from year_work import Work, rows
 
 import harness
 import library_package
-import sharded_counters
+from scenes import sharded_counters
 from waiting import eventually
 
 SEEDS = os.environ.get("WITAN_YEAR_SEEDS", "1").split(",")

@@ -16,7 +16,7 @@ from year_operator import await_cause, later_logs, renew, replace_older_credenti
 from year_site import PATIENCE_S, QUOTA_MIB, function_call
 from year_work import RESUME_S
 
-import releases
+from earlier import releases
 from waiting import eventually
 
 HOLD = "--hold-writes 20s"  # the longest TTL: a Consul session of 10 s counts twice

@@ -23,8 +23,8 @@ import time
 from year_history import POOL_LIMITS
 
 import harness
-import releases
-from recommended import Recommended
+from clusters.recommended import Recommended
+from earlier import releases
 from waiting import eventually
 
 RELEASE = "b60b2c2"

@@ -12,7 +12,7 @@ import pytest
 
 import harness
 import zookeeper_server
-from curator_programs import JARS, JAVAC, QUICK_START, QUICK_TOOL
+from foreign.curator_programs import JARS, JAVAC, QUICK_START, QUICK_TOOL
 
 SOURCES = sorted((harness.REPOSITORY / "tests/zookeeper/curator").glob("*.java"))
 HOLD_S = 12

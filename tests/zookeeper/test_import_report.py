@@ -7,7 +7,7 @@ import subprocess
 
 import harness
 import pytest
-from commands import run_witan, witan
+from clients.commands import run_witan, witan
 
 # The only file of a ZooKeeper 3.8.0 that was started and stopped.
 UNUSED_SNAPSHOT = (

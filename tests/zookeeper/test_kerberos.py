@@ -9,11 +9,11 @@ import time
 import pytest
 
 import harness
-import releases
 import zk_client as zk
-import zoo_cfg
 import zookeeper_server
-from commands import witan
+from clients.commands import witan
+from earlier import releases
+from foreign import zoo_cfg
 from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.moving]

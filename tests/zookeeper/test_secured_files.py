@@ -8,10 +8,10 @@ from kazoo.client import KazooClient
 
 import harness
 import zk_client as zk
-import zoo_cfg
-from certificates import Authority, openssl
-from commands import witan
+from clients.certificates import Authority, openssl
+from clients.commands import witan
 from consul_server import call
+from foreign import zoo_cfg
 from waiting import eventually
 
 PASSWORD = "example"

@@ -13,13 +13,13 @@ import struct
 import time
 
 import harness
-import originals
 import pytest
 import zk_client as zk
 import zookeeper_differential as differential
 import zookeeper_proxy
 import zookeeper_script
 import zookeeper_server
+from foreign import originals
 
 KNOWN_DIFFERENCES = {
     "zxids": "ZooKeeper assigns zxids to failed writes and ends of sessions, witan does not: the order is compared.",

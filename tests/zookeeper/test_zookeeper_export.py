@@ -9,11 +9,10 @@ from kazoo.security import make_digest_acl
 from test_zookeeper_import import Life, answers, assert_serves, connect, read, set_quota, target
 
 import client
-import curator_programs
 import harness
 import zk_client as zk
-import zoo_cfg
-from commands import witan
+from clients.commands import witan
+from foreign import curator_programs, zoo_cfg
 from waiting import eventually
 
 

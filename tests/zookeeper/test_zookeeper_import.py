@@ -13,10 +13,10 @@ import subprocess
 import time
 
 import harness
-import originals
 import pytest
 import zk_client as zk
 import zookeeper_server
+from foreign import originals
 
 import client
 

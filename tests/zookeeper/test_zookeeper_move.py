@@ -8,7 +8,7 @@ from kazoo.exceptions import NoAuthError
 from test_zookeeper_import import SMALL, answers, assert_serves, connect, fill
 
 import zk_client as zk
-from recommended import ZOOKEEPER_PORT
+from clusters.recommended import ZOOKEEPER_PORT
 
 
 def connect_as_root(operator, member, **session):

@@ -12,7 +12,7 @@ import pytest
 import harness
 import zk_client as zk
 import zookeeper_server
-from zookeeper_sasl import response, token
+from clients.zookeeper_sasl import response, token
 
 USERS = {"ann": "ann secret", "bär": "pässword", "super": "super secret", "root": "root secret"}
 PROVIDER = "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider"

@@ -41,7 +41,7 @@ struct Declared {
 
 void discover(const std::string& command, std::map<std::string, Declared>& found) {
   const Invocation help = parse("help --json " + command);
-  if (help.exit_code != 0) return;  // the commands with Go's flags are in tests/cluster/test_switches.py
+  if (help.exit_code != 0) return;  // the commands with Go's flags are in tests/command_line/test_switches.py
   const wire::JsonDocument document(help.text);
   const std::vector<wire::Json> parts = document.root()["commands"].items();
   for (const wire::Json part : parts) discover((command.empty() ? "" : command + ' ') + part["name"].text(), found);

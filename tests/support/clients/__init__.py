@@ -1,0 +1,1 @@
+"""Clients and commands that talk to a server."""

@@ -1,0 +1,1 @@
+"""Machines in network namespaces, the recommended cluster on them, and their faults."""

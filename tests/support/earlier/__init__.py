@@ -1,0 +1,1 @@
+"""Released programs and their data, and the random logs that they must apply alike."""

@@ -1,0 +1,1 @@
+"""Programs of other projects: the original servers, object stores, and applications."""

@@ -1,0 +1,1 @@
+"""Prepared clusters and applications that several files of tests share."""

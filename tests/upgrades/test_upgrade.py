@@ -1,0 +1,180 @@
+"""Clusters in which released programs and this program run together (core C5). `./dev accept upgrade` runs them."""
+
+import contextlib
+
+import pytest
+
+import client
+import conditions
+import consul_server
+import protos
+import zk_client as zk
+from clients import mixed_load
+from clients.commands import witan
+from earlier import releases
+from waiting import eventually
+
+pytestmark = [pytest.mark.accept, pytest.mark.released]
+each_release = pytest.mark.parametrize("release", releases.LEVELS)
+WITHOUT_MARKS = ("a93e439", "2e35ca0")  # these releases state neither their level nor their version
+
+
+@contextlib.contextmanager
+def released_cluster(release, directory, *flags):
+    with releases.members(3, directory, *flags) as cluster:
+        for member in cluster:
+            member.release = release
+        yield cluster.start()
+        for member in cluster:
+            assert member.running()
+            assert "majority" not in member.log_path.read_text(), "the digests of the members have differed"
+
+
+def call(member, method, **fields):
+    with client.Client(member.endpoint) as etcd:
+        return etcd.call(method, **fields)
+
+
+def make_leader(cluster, member):
+    ids = {call(each, "Status").header.member_id: each for each in cluster if each.running()}
+    leader = eventually(lambda: ids.get(call(member, "Status").leader))
+    call(leader, "MoveLeader", targetID=call(member, "Status").header.member_id)
+
+
+def end_large_lease(member):
+    lease = call(member, "LeaseGrant", TTL=600).ID
+    for part in range(11):
+        puts = [protos.rpc.PutRequest(key=b"large/%d/%d" % (part, i), lease=lease) for i in range(100)]
+        call(member, "Txn", success=[protos.rpc.RequestOp(request_put=put) for put in puts])
+    call(member, "LeaseRevoke", ID=lease)
+
+
+def connect_without_space(member):
+    call(member, "Alarm", action="ACTIVATE", alarm="NOSPACE", memberID=1)
+    with contextlib.suppress(zk.Closed):
+        zk.connect(member.zookeeper_listen).close()
+    call(member, "Alarm", action="DEACTIVATE", alarm="NOSPACE", memberID=1)
+
+
+def check_equal(cluster):
+    """The revision differs if a large lease ended differently, and the id of a lease if a session was counted."""
+    lease = call(cluster[0], "LeaseGrant", TTL=600).ID
+    revision = call(cluster[0], "Put", key=b"probe", lease=lease).header.revision
+    for member in cluster:
+        assert [(kv.lease, kv.mod_revision) for kv in call(member, "Range", key=b"probe").kvs] == [(lease, revision)]
+
+
+@each_release
+def test_rolling_upgrade_and_rollback_under_load(tmp_path, release):
+    level = releases.LEVELS[release]
+    with (
+        released_cluster(release, tmp_path, "--snapshot-entries=2000") as cluster,
+        mixed_load.running(cluster.servers, releases.has_consul(release)) as progress,
+    ):
+        for program, flags in ((None, ["--max-feature-level", level]), (release, []), (None, [])):
+            for member in cluster:
+                assert all(each.level() == level for each in cluster if each.release is None)
+                member.run(program, *flags).wait_ready()
+                make_leader(cluster, member)
+                end_large_lease(member)
+                progress()
+        eventually(lambda: all(member.level() == releases.NEWEST_LEVEL for member in cluster))
+
+        if level < releases.NEWEST_LEVEL:
+            assert cluster[0].run(release).wait_exit() == 1
+            assert "newer" in cluster[0].output.text()
+        else:
+            cluster[0].run(release).wait_ready()
+        cluster[0].run(None).wait_ready()
+
+
+@each_release
+def test_mixed_members_apply_alike_and_so_does_a_later_member(tmp_path, release):
+    with released_cluster(release, tmp_path) as cluster:
+        for member in cluster:
+            member.run(None).wait_ready()
+            for leader in (cluster[2], member):
+                make_leader(cluster, leader)
+                connect_without_space(member)
+                check_equal(cluster)
+                end_large_lease(member)
+                check_equal(cluster)
+        joiner = cluster.new_member("n4")
+        call(cluster[0], "MemberAdd", peerURLs=[f"http://{joiner.peer_port.address}"])
+        joiner.run(None).wait_ready()
+        check_equal(cluster)
+
+
+@pytest.mark.parametrize("release", WITHOUT_MARKS)
+def test_member_with_the_wrong_release_stops_before_it_serves(tmp_path, release):
+    with released_cluster(release, tmp_path) as cluster:
+        member = cluster[0]
+        connect_without_space(member)
+        assert member.run(None, "--written-by", "2e35ca0" if release == "a93e439" else "a93e439").wait_exit() == 1
+        assert f"runs the release {release}" in member.output.text()
+        assert member.ready_line not in member.output.text()
+        (member.data_dir / "applied").unlink(missing_ok=True)
+        member.run(None, "--written-by", release).wait_ready()
+        check_equal(cluster)
+
+
+@each_release
+def test_snapshots_cross_the_versions_in_both_directions(tmp_path, release):
+    with released_cluster(release, tmp_path, "--snapshot-entries=500") as cluster:
+        new, old = cluster[0].run(None).wait_ready(), cluster[1]
+        for sender, receiver in ((new, old), (old, new)):
+            make_leader(cluster, sender)
+            receiver.stop()
+            with client.Client(sender.endpoint) as etcd:
+                for _ in range(70):  # more than the 5,000 entries that a log keeps before its snapshot
+                    for write in [etcd.begin("Put", key=b"filler") for _ in range(100)]:
+                        write.result()
+            receiver.start().wait_ready()
+            assert "leader's snapshot" in receiver.output.text()
+            end_large_lease(receiver)
+            check_equal(cluster)
+
+
+@each_release
+def test_console_counts_released_members_as_reachable(tmp_path, release):
+    with released_cluster(release, tmp_path) as cluster:
+        new = cluster[0].run(None).wait_ready()
+
+        def status():
+            return consul_server.call(new.endpoint, "POST", "/ui/api/cluster").json["status"]
+
+        seen = eventually(lambda: (now := status())["healthy"] and now)
+        known = release not in WITHOUT_MARKS
+        assert ["witan_version" in member for member in seen["members"]] == [True, known, known]
+        assert seen["failures_survived"] == 1
+        cluster[2].kill()
+        eventually(lambda: status()["failures_survived"] == 0, 30)
+        cluster[2].start().wait_ready()
+
+
+@pytest.mark.parametrize("release", ["edab25c"])
+def test_released_member_refuses_a_memory_limit_and_keeps_the_old_quota(tmp_path, release):
+    with released_cluster(release, tmp_path) as cluster:
+        old = cluster[0].endpoint
+        before = witan("quota", "set", "/a/", "--keys=5", endpoints=old)
+        assert "too old for --memory" in witan("quota", "set", "/a/", "--memory=1MiB", endpoints=old, code=1)
+        assert witan("quota", "list", endpoints=old) == before
+
+
+@pytest.mark.parametrize("release", [max(releases.LEVELS, key=releases.LEVELS.get)])
+def test_upgrade_raises_no_alert(tmp_path, release):
+    """Each member counts as down for a minute, and as just started for five."""
+    def samples(stopped=None):
+        pages = {member.name: consul_server.call(member.endpoint, "GET", "/metrics") for member in cluster}
+        return {name: None if name == stopped else conditions.samples_of(page.text) for name, page in pages.items()}
+
+    with released_cluster(release, tmp_path) as cluster:
+        witan("backup", tmp_path / "backup.db", endpoints=cluster.endpoints)
+        moments = [(5, samples())]
+        for flags in (["--max-feature-level", releases.LEVELS[release]], []):
+            for member in cluster:
+                moments.append((1, samples(stopped=member.name)))
+                member.run(None, *flags).wait_ready()
+                witan("status", endpoints=cluster.endpoints)
+                moments.append((5, samples()))
+        assert conditions.fired(conditions.rules(), [*moments, (70, samples())]) == set()
