@@ -25,7 +25,13 @@ struct ListRow {
 using ListRows = std::multimap<std::string, ListRow>;  // by registry::instance_name()
 
 // The indexes of one list for blocking queries. The end of the guard's time changes a list without a revision, and many
-// clients ignore an answer whose index has not risen. So the agent may show a higher index than the member has given.
+// clients ignore an answer whose index has not risen. So the agent may show a higher index than the member has given:
+//
+//   event                                    real  shown  changed
+//   the member answers at 40                  40     40     40
+//   the guard drops a kept instance           40     41     41     a client at 40 gets the new list at once
+//   a client waits at 41                                           the member is asked to wait at 40
+//   the member answers at 50, the same list   50     50     41
 struct ListIndexes {
   // Takes an answer of a member, and returns the index for the client.
   int64_t on_answer(int64_t index, uint32_t body_checksum);
@@ -46,9 +52,9 @@ class GuardedLists {
 
   struct List {
     registry::InstanceGuard guard;
-    ListRows usable{};  // of the last answer
-    std::string rights{};
-    std::string sight{};
+    ListRows usable{};     // of the last answer
+    std::string rights{};  // GuardFacts::rights of the last answer
+    std::string sight{};   // GuardFacts::sight of that answer: the part of the rights that filters this list
     ListIndexes indexes{};
     Instant asked_until{};
     size_t bytes = 0;

@@ -79,7 +79,11 @@ void auth_role_grant_permission(Service& service, CallKey call, std::string_view
   change_grants(service, call, request.name(), [grant](std::vector<auth::Grant>& grants) {
     const auto same = std::ranges::equal_range(grants, grant.begin, {}, &auth::Grant::begin);
     const auto old = std::ranges::find(same, grant.end, &auth::Grant::end);
-    grants.insert(old == same.end() ? old : grants.erase(old), grant);
+    if (old != same.end()) {
+      *old = grant;
+    } else {
+      grants.insert(same.end(), grant);
+    }
     return Result<>();
   });
 }

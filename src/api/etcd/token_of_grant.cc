@@ -18,7 +18,9 @@ auth::Token& edit_token(const auth::Token& token, auth::Change& change) {
 
 const auth::Token* token_of_grant(const AccessOptions& options, const auth::Tables& tables, const auth::User& user) {
   const auth::Token* const linked = user.token.empty() ? nullptr : tables.token(user.token);
+  // A secondary datacenter must not change a global token, because the next replication would undo the change.
   if (options.copies_global_tokens) return linked != nullptr && linked->local ? linked : nullptr;
+  // From feature level 12 on, the user names its token. If that token was deleted, no other token takes its place.
   if (!user.token.empty()) return linked;
   // Below feature level 12, only the description marks the token. The role tells the user from a mere namesake,
   // unless an operator has taken that role from both.

@@ -16,7 +16,7 @@ class TokenRenewal {
   TokenRenewal(std::string first, Function<Result<std::string>()> source)
       : first_(std::move(first)), latest_(first_), source_(std::move(source)) {}
 
-  // False for the token of a copy that has got another token.
+  // False if the caller has replaced the token of its copy of the client. Such a token is not renewed.
   bool covers(const std::string& token) const { return token == first_; }
 
   std::string latest() const {

@@ -24,7 +24,8 @@ class Cautions {
   std::vector<std::string> sentences() const;
 
  private:
-  std::string pinning_queue_;  // the name before the last key of a dependency
+  // The last queue in which add_key() has met a pin, which is the key that keeps a task for its dependants.
+  std::string pinning_queue_;
   std::set<std::string> queues_with_dependencies_;
   std::set<std::string> sequence_parents_;
   std::set<std::string> later_copies_;

@@ -22,15 +22,22 @@ const client::KeyValue* oldest_record(const std::vector<client::KeyValue>& recor
   return oldest;
 }
 
+const client::KeyValue* record_at(const std::vector<client::KeyValue>& records, const std::string& key) {
+  const auto record = std::ranges::lower_bound(records, key, {}, &client::KeyValue::key);
+  return record != records.end() && record->key == key ? &*record : nullptr;
+}
+
+// Returns the flows of the mirror that leads the copy. Returns none if no mirror leads, or if the copy is promoted.
 Flows flows_of_copy(const std::string& copy, const std::vector<client::KeyValue>& records) {
   const client::KeyValue* const leader = oldest_record(records, election_name(copy) + '/');
   if (leader == nullptr || leader->key == fence_key(copy)) return {};
   // Flows that are older than the leadership are those of a mirror that has resigned.
-  const client::KeyValue* const published = oldest_record(records, flows_key(copy));
+  const client::KeyValue* const published = record_at(records, flows_key(copy));
   if (published != nullptr && published->lease == leader->lease && published->mod_revision > leader->create_revision) {
     return decode_flows(published->value).value_or(Flows());
   }
-  const client::KeyValue* const stored = oldest_record(records, checkpoint_key(copy));
+  // The leading mirror has published no flows, so its checkpoint stands for its only flow.
+  const client::KeyValue* const stored = record_at(records, checkpoint_key(copy));
   if (stored == nullptr) return {};
   const Result<Checkpoint> checkpoint = decode_checkpoint(stored->value);
   if (!checkpoint) return {};

@@ -19,7 +19,7 @@ std::string part_head(std::string_view datacenter, std::string_view version, con
   wire::JsonWriter out;
   out.open('{').field("version", version).field("datacenter", datacenter).optional("service", query.service);
   if (query.ttl) out.field("ttl", *query.ttl);
-  return out.key("records").take();
+  return out.key("records").take();  // the caller appends the list, and closes the object
 }
 
 std::optional<Part> Part::parse(std::string_view json) {
@@ -35,7 +35,12 @@ std::optional<Part> Part::parse(std::string_view json) {
 }
 
 DnsPart Part::view() const {
-  return {&catalog, !datacenter.empty(), false, datacenter, query.service, query.ttl, &records};
+  return {.catalog = &catalog,
+          .exists = !datacenter.empty(),
+          .datacenter = datacenter,
+          .service = query.service,
+          .ttl = query.ttl,
+          .records = &records};
 }
 
 }  // namespace witan::dns

@@ -17,6 +17,8 @@ using auth::Resource;
 // Each request computes its visibility. So more complex rights are represented by their digest, which is known.
 constexpr size_t kMaxComparedIntervals = 256;
 constexpr size_t kMaxVisibilityBytes = 1024;
+// The visibility of a caller whose rights filter nothing out of the answer.
+constexpr const char* kNothingHidden = "";
 
 struct Viewer {
   const Request& request;
@@ -45,7 +47,7 @@ struct Viewer {
 
 template <Resource... kResources>
 std::string visible_names(const Viewer& viewer) {
-  if ((viewer.reads_all(kResources) && ...)) return {};
+  if ((viewer.reads_all(kResources) && ...)) return kNothingHidden;
   return (viewer.readable(kResources) + ...);
 }
 
@@ -55,7 +57,7 @@ std::string visible_instances(const Viewer& viewer, std::string_view service) {
   const bool reads_everything = viewer.reads_all(Resource::Service) && viewer.reads_all(Resource::Node);
   if (reads_everything || service.empty() || viewer.is_complex()) return visible_catalog(viewer);
   const std::string sight = sight_of(*viewer.clearance.rights, service);
-  return sight == kSeesAll ? "" : sight;
+  return sight == kSeesAll ? kNothingHidden : sight;
 }
 
 std::string visible_service(const Viewer& viewer) { return visible_instances(viewer, viewer.request.argument); }
@@ -66,10 +68,10 @@ std::string visible_part(const Viewer& viewer) {
   return visible_instances(viewer, target.get("service"));
 }
 
-// Follows EntryFilter::shows(). A single entry is not filtered, because the guard has judged it.
+// Follows EntryFilter::shows(). A single entry is not filtered, because its right was checked before the request ran.
 std::string visible_entries(const Viewer& viewer) {
   const Request& request = viewer.request;
-  if (!request.target.has("recurse") && !request.target.has("keys")) return {};
+  if (!request.target.has("recurse") && !request.target.has("keys")) return kNothingHidden;
   if (viewer.clearance.manages_acls()) return viewer.clearance.digest();
   const std::string prefix = viewer.view.kv_root() + request.argument;
   std::string text;
@@ -113,7 +115,7 @@ std::string visibility_of(const Request& request, const Clearance& clearance, co
   if (!clearance.enforced() || wants_rights_in_facts(request)) return clearance.digest();
   for (const VisibilityRow& row : kVisibilityRows) {
     if (!request.target.path.starts_with(row.path)) continue;
-    if (!clearance.limited()) return {};
+    if (!clearance.limited()) return kNothingHidden;
     std::string text = row.visibility({request, clearance, view});
     if (text.size() <= kMaxVisibilityBytes) return text;
   }

@@ -11,6 +11,8 @@ namespace witan::api::consul {
 namespace {
 
 constexpr Duration kLeavesTick = milliseconds(500);
+// While a valid leaf is being renewed, a request waits this long for the new leaf, and then gets the present one.
+constexpr Duration kWaitForRenewal = seconds(1);
 
 // "0a:1b:...", as Consul writes the number of a leaf.
 std::string serial_text(uint64_t serial) {
@@ -29,8 +31,8 @@ class Leaves::Waiter final : public Wait {
         timer_(owner.context_.loop) {
     entry_.waiters.emplace(id_, this);
     const bool is_blocked = owner_.is_valid(entry_) && index_ == entry_.index;
-    // A request for the present leaf waits a moment for its renewal.
-    const Duration patience = !entry_.signing ? Duration::zero() : owner_.is_valid(entry_) ? seconds(1) : options.wait;
+    Duration patience = Duration::zero();
+    if (entry_.signing) patience = owner_.is_valid(entry_) ? kWaitForRenewal : options.wait;
     timer_.start(is_blocked ? options.wait : patience, [this] { answer(); });
   }
   ~Waiter() override { entry_.waiters.erase(id_); }
@@ -122,6 +124,7 @@ void Leaves::renew(const std::string& service, Entry& entry, const std::string& 
     entry.leaf = std::move(*leaf);
     entry.private_key = key;
     entry.known_issuer = known;
+    // Leaves are not stored, so no revision can be their index. The wall clock keeps the index rising across restarts.
     entry.index = std::max(entry.index + 1, context_.loop.wall().ms);
     on_signed(entry, {});
   };

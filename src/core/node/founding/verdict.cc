@@ -73,9 +73,9 @@ std::optional<Verdict> judge_members(const BootstrapState& known, const Round& r
 
 // With more seeds than founders, each side of a network partition could have enough servers, so only the side with a
 // majority of the seeds may found a cluster. Fewer seeds than founders do not list all servers, and prove nothing.
-size_t seeds_that_must_answer(size_t seeds, size_t founders) {
-  if (seeds < founders) return 0;
-  return seeds == founders ? seeds : seeds / 2 + 1;
+size_t seeds_that_must_answer(size_t seed_count, size_t founder_count) {
+  if (seed_count < founder_count) return 0;
+  return seed_count == founder_count ? seed_count : seed_count / 2 + 1;
 }
 
 // Returns the reason for which the servers of this round must not found a cluster; empty if there is none.
@@ -86,7 +86,7 @@ std::string obstacle_to_founding(const BootstrapState& known, const Round& round
            "; if its data is gone for good, restart this server";
   }
   Addresses silent;
-  size_t seeds = known.seeds.size();
+  size_t seed_count = known.seeds.size();
   for (const auto& [address, report] : round) {
     if (!report && known.seeds.contains(address)) {
       if (report.error().code != Code::Unavailable) return "a seed may have data: " + report.error().message;
@@ -95,7 +95,7 @@ std::string obstacle_to_founding(const BootstrapState& known, const Round& round
     if (!report) continue;
     if (report->self.address == own.self.address) {
       if (report->self != own.self) return fmt::format("{} advertises the address of this server", address);
-      seeds -= known.seeds.count(address);  // a second name of this server
+      seed_count -= known.seeds.count(address);  // a second name of this server
     } else if (report->expect != 0 && (report->expect != own.expect || report->token != own.token)) {
       if (known.has_cluster_file && report->expect == own.expect) {
         return fmt::format("{} begins with {}, and this server with {}: check --restore-from, and make them equal",
@@ -107,12 +107,15 @@ std::string obstacle_to_founding(const BootstrapState& known, const Round& round
   }
   // The remaining rule prevents two separate groups of founders. If the founders are named, there is only one group.
   if (!known.named_founders.empty()) return {};
-  const size_t needed = seeds_that_must_answer(seeds, own.expect);
-  if (seeds - silent.size() >= needed) return {};
-  return fmt::format("{} of the {} listed servers must answer{}: {}", needed, seeds,
-                     known.has_cluster_file && seeds > own.expect ? ", unless the cluster file names the founders" : "",
-                     fmt::join(silent, "; "));
+  const size_t needed = seeds_that_must_answer(seed_count, own.expect);
+  if (seed_count - silent.size() >= needed) return {};
+  return fmt::format(
+      "{} of the {} listed servers must answer{}: {}", needed, seed_count,
+      known.has_cluster_file && seed_count > own.expect ? ", unless the cluster file names the founders" : "",
+      fmt::join(silent, "; "));
 }
+
+// ---- Without a cluster file, the founders agree on addresses. The other protocol also uses these two functions.
 
 // Step 1: returns the addresses to promise. Adopts the proposal of another server if there is one. Otherwise the number
 // of empty servers must be exact, because servers could choose different subsets of a larger number. The error is the
@@ -175,7 +178,7 @@ Verdict judge_founders(const ServerReport& own, const Addresses& addresses, cons
   return verdict;
 }
 
-// ---- With a cluster file
+// ---- With a cluster file, the founders agree on data directories, because their addresses may change.
 
 // Returns the report of the empty founder with this name, wherever that server is now.
 const ServerReport* report_by_name(const BootstrapState& known, const Round& round, const std::string& name) {
@@ -238,6 +241,7 @@ Verdict propose_directories(const BootstrapState& known, const Round& round) {
   if (!verdict.founders.empty()) return verdict;
   const Result<Addresses> addresses = choose_founders(known, round);
   if (!addresses) return wait_because(addresses.error().message + missing_founders(known, round));
+  // Only the list is used, because with a cluster file judge_directories() decides whether the founders agree.
   verdict.founders = judge_founders(known.own, *addresses, round).founders;
   return verdict;
 }

@@ -55,7 +55,8 @@ Assignment assignment_of(const placement::Layout& layout, const std::vector<plac
 }  // namespace
 
 milliseconds placement_span(std::chrono::nanoseconds span) {
-  return span < Duration::zero() ? milliseconds(-1) : std::chrono::ceil<milliseconds>(Wait(span).limit());
+  constexpr milliseconds kRejectedByCheck{-1};  // rounding up would turn a tiny negative span into a valid 0
+  return span < Duration::zero() ? kRejectedByCheck : std::chrono::ceil<milliseconds>(Wait(span).limit());
 }
 
 Result<placement::Keys> placement_keys(const std::string& name) {
@@ -98,7 +99,8 @@ Result<placement::Profile> placement_profile(const ParticipantInfo& info) {
 }
 
 Result<placement::StateId> serving_state(const placement::Model& model, std::string_view name) {
-  const std::optional<placement::StateId> state = name.empty() ? 0 : model.find(name);
+  constexpr placement::StateId kTopState = 0;  // such as the primary
+  const std::optional<placement::StateId> state = name.empty() ? kTopState : model.find(name);
   if (state && model.serves(*state)) return *state;
   return fail(Code::Invalid,
               fmt::format("the model has no state \"{}\" in which replicas serve", placement::shortened(name)));
