@@ -18,10 +18,10 @@ def steps_of(page):
     return read_page(text.replace("--restore-from", "--hold-writes 100ms --restore-from"))[1]
 
 
-@pytest.mark.parametrize("page, members, commands", [("operate/by-hand.md", 3, 40), ("learn/tutorial.md", 1, 20)])
-def test_commands_of_a_cluster_on_one_machine(tmp_path, page, members, commands):
+@pytest.mark.parametrize("page, commands", [("operate/by-hand.md", 40), ("learn/tutorial.md", 20)])
+def test_commands_of_a_cluster_on_one_machine(tmp_path, page, commands):
     files, steps = read_page(re.sub(r"(?ms)^```sh$.*?^```$", "", Page(page).text))  # they are no part of the story
-    assert len(files) == members and len(steps) > commands
+    assert list(files) == ["n1.toml"] and len(steps) > commands
     with contextlib.closing(Terminal(tmp_path)) as terminal:
         for name, contents in files.items():
             (tmp_path / name).write_text(terminal.real(contents))
