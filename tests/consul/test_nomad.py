@@ -1,7 +1,6 @@
 """Nomad's workloads log in with their identities. `./dev accept moving` runs this test."""
 
 import json
-import os
 import shutil
 import subprocess
 import tempfile

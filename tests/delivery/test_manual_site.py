@@ -46,7 +46,7 @@ def test_links_lead_to_files_and_headings_of_the_site_and_nothing_loads_from_els
 
 
 def test_reader_navigates_and_searches_without_a_server(site, tmp_path):
-    with pytest.importorskip("browser").started(tmp_path) as browser:
+    with pytest.importorskip("clients.browser").started(tmp_path) as browser:
         browser.driver.get((site / "index.html").as_uri())
         browser.sees("one server for the unmodified clients", within="main")
         browser.find("nav.sidebar a[href$='production.html']").click()
