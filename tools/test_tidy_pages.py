@@ -2,7 +2,6 @@
 
 import pytest
 import tidy
-import tidy_pages
 from tidy_rules import Tree
 
 
@@ -32,4 +31,4 @@ def test_missing_target_is_reported(text):
     ("docs/internals/a.md", "`test_lock` checks 0.4.0.", 0),
 ])
 def test_users_pages_name_no_test_and_no_release(path, text, count):
-    assert len(list(tidy_pages.check_users_pages(Tree({path: text})))) == count
+    assert [problem.rule for problem in tidy.judge(Tree({path: text + "\n"}), "")].count("pages") == count
