@@ -254,7 +254,8 @@ def test_failed_plain_function_of_an_async_queue_drops_its_locals(own, caplog, r
     caplog.set_level("CRITICAL", "witan")  # a captured record keeps its traceback
     gc.disable()
     request.addfinalizer(gc.enable)
-    queue, locals_alive = own.queue("/q"), weakref.WeakSet()
+    # The long TTL keeps a pause of the machine from taking the only attempt.
+    queue, locals_alive = own.session(ttl=600).queue("/q"), weakref.WeakSet()
 
     @queue.task(name="fails", max_attempts=1)
     def fails(is_stop):
