@@ -22,8 +22,9 @@ const auth::Token* token_of_grant(const AccessOptions& options, const auth::Tabl
   if (options.copies_global_tokens) return linked != nullptr && linked->local ? linked : nullptr;
   // From feature level 12 on, the user names its token. If that token was deleted, no other token takes its place.
   if (!user.token.empty()) return linked;
-  // Below feature level 12, only the description marks the token. The role tells the user from a mere namesake,
-  // unless an operator has taken that role from both.
+  // Below feature level 12, only the description marks the token. A grant gives its user and its token a role of the
+  // same name, so a user without that role is a mere namesake. If the token has no role either, an operator has taken
+  // the role from both, and the description alone decides.
   const auto token =
       std::ranges::find(tables.tokens, std::string(wire::kGrantDescription) + user.name, &auth::Token::description);
   if (token == tables.tokens.end()) return nullptr;

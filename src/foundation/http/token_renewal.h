@@ -16,7 +16,8 @@ class TokenRenewal {
   TokenRenewal(std::string first, Function<Result<std::string>()> source)
       : first_(std::move(first)), latest_(first_), source_(std::move(source)) {}
 
-  // False if the caller has replaced the token of its copy of the client. Such a token is not renewed.
+  // `token` is the field of a client, which keeps the first token through all renewals. False if the caller has
+  // replaced that field in its copy of the client. Such a token is not renewed.
   bool covers(const std::string& token) const { return token == first_; }
 
   std::string latest() const {

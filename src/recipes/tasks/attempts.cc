@@ -56,8 +56,8 @@ void Attempts::on_assignment(const client::TableChange& change) {
   }
   const ParsedKey parsed = context_.keys.parse(key);
   const LeaseId lease = lease_of(parsed.worker).value_or(0);
-  // The leader writes an assignment only once. An assignment for an earlier lease belongs to a registration that has
-  // ended.
+  // The leader writes an assignment only once, so a later version comes from detach(). An assignment for an earlier
+  // lease belongs to a registration that has ended.
   if (change.deleted || change.item.version() != 1 || !context_.session.holds(lease)) return;
   Result<Record> record = decode_record(change.item.value());
   if (!record) return;
@@ -122,7 +122,7 @@ void Attempts::on_data(const std::vector<RunId>& ids, const Result<client::TxnRe
 }
 
 void Attempts::start_handlers() {
-  for (; !ready_.empty() && !stopping_ && running_ - stuck_ < places(); ready_.pop_front()) {
+  for (; !ready_.empty() && !stopping_ && running_ - stuck_ < slots(); ready_.pop_front()) {
     const RunId id = ready_.front();
     Attempt* attempt = find_claimed(id);
     if (attempt == nullptr || !context_.session.holds(attempt->claim.place.lease)) continue;
@@ -133,7 +133,7 @@ void Attempts::start_handlers() {
     handlers_.on_run(id, attempt->claim, std::move(attempt->data));
   }
   // The remaining tasks were assigned before the leader knew of the lower capacity.
-  if (!stopping_ && places() == context_.options.record.capacity) return;
+  if (!stopping_ && slots() == context_.options.record.capacity) return;
   for (const RunId id : std::exchange(ready_, {})) release(id);
   if (!stopping_) return;
   for (const RunId id : std::exchange(unread_, {})) release(id);
@@ -160,6 +160,7 @@ void Attempts::finish(RunId id, Outcome outcome) {
   loop_.cancel(std::exchange(attempt.timer, 0));
   context_.reconcile.schedule();
   if (attempt.phase == Attempt::Phase::Deferred) return end_deferred(id);
+  // The phase stays. advance() forgets the attempt if its claim has ended already.
   if (attempt.phase != Attempt::Phase::Claimed) return advance(id, attempt.phase);
   const Record& record = attempt.claim.record;
   const WallTime now = loop_.wall();
@@ -189,8 +190,8 @@ void Attempts::finish(RunId id, Outcome outcome) {
             [this, id] { stopping_ ? end_with(id, given_back(attempts_.at(id).claim.record)) : end_deferred(id); });
 }
 
-// A deferred failure keeps its place. This token bucket limits the deferrals to a tenth of the time of all places, so
-// that a backlog of failing tasks is not slowed down. Each place can have four deferrals in a row.
+// A deferred failure keeps its slot. This token bucket limits the deferrals to a tenth of the time of all slots, so
+// that a backlog of failing tasks is not slowed down. Each slot can have four deferrals in a row.
 bool Attempts::take_deferral() {
   const Instant now = loop_.now();
   const Instant paid = std::max(deferrals_paid_, now) + kCostOfDeferral / context_.options.record.capacity;
@@ -225,7 +226,7 @@ void Attempts::end_with(RunId id, const Record& record) {
   commit(id, std::make_shared<const Write>(replacement(context_.keys, attempts_.at(id).claim, record)));
 }
 
-// A refusal also ends the claim, because somebody else has changed the record or deleted the assignment.
+// A failed condition also ends the claim, because somebody else has changed the record or deleted the assignment.
 void Attempts::commit(RunId id, const std::shared_ptr<const Write>& write) {
   advance(id, Attempt::Phase::Ending);
   context_.batcher.add(write, Instant::never(), [this, id, write](const Result<Written>& written) {
@@ -315,17 +316,17 @@ void Attempts::abandon() {
 
 // ---- Stuck handlers -----------------------------------------------------------------------------
 
-int64_t Attempts::places() const {
+int64_t Attempts::slots() const {
   return context_.options.record.capacity - std::max<int64_t>(stuck_ - context_.options.spares, 0);
 }
 
 int64_t Attempts::capacity() const {
-  if (stuck_ == 0) return places();
+  if (stuck_ == 0) return slots();
   // The leader subtracts the tasks that are still assigned, so their stuck handlers would count twice.
   const int64_t assigned = std::ranges::count_if(attempts_, [](const auto& entry) {
     return entry.second.stuck && entry.second.phase == Attempt::Phase::Deferred;
   });
-  return std::min(places() + assigned, kMaxCapacity);
+  return std::min(slots() + assigned, kMaxCapacity);
 }
 
 Attempts::Hangs Attempts::review_hangs() {

@@ -2,7 +2,7 @@
 // and its handler has returned.
 //
 // A handler is *stuck* if it ignores the end of its attempt. A handler *hangs* if it also outlasts the timeout of its
-// task, or the grace of a stop, by kHangsAfter.
+// task (review_hangs()), or the grace of a stop (Worker::stop()), by kHangsAfter.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +22,8 @@
 
 namespace witan::tasks {
 
-// A handler that runs this long after the end of its claim is stuck.
+// A handler that runs this long after the end of its claim is stuck. Also the interval at which a worker reviews stuck
+// handlers.
 inline constexpr Duration kStuckAfter = seconds(1);
 // Leaves a handler time for its cleanup. With a grace of 20 s, a worker still ends within the 30 s of Kubernetes.
 inline constexpr Duration kHangsAfter = seconds(5);
@@ -62,7 +63,7 @@ class Attempts {
 
   // Takes an assignment or its deletion. The watch calls this function, and a worker that stops adds what it has read.
   void on_assignment(const client::TableChange& change);
-  // Starts as many handlers as there are places, and reads the data of further tasks.
+  // Starts as many handlers as there are slots, and reads the data of further tasks.
   void proceed();
 
   // As the functions of Worker with these names.
@@ -100,7 +101,8 @@ class Attempts {
     bool stuck = false;
     bool is_reported = false;  // as hanging
     bool is_awaited = false;   // see await_return()
-    // Deferred: the attempt has failed with `error`, but the write waits. Ending: a write has no answer.
+    // Deferred: the attempt has failed with `error`, but the write waits: for a stop that may follow (finish()), or for
+    // the return of a handler that has timed out (time_out()). Ending: a write has no answer.
     enum class Phase : uint8_t { Claimed, Deferred, Ending, Ended } phase = Phase::Claimed;
     std::string error{};
     Instant started{};
@@ -108,7 +110,7 @@ class Attempts {
   };
 
   // The number of handlers that may run beside the stuck ones.
-  int64_t places() const;
+  int64_t slots() const;
   void start_handlers();
   void read_data();
   void on_data(const std::vector<RunId>& ids, const Result<client::TxnResponse>& response);
@@ -140,7 +142,7 @@ class Attempts {
   bool stopping_ = false;
   int64_t running_ = 0;  // stuck_ <= running_ <= capacity + spares
   int64_t stuck_ = 0;
-  Instant deferrals_paid_;  // see take_deferral()
+  Instant deferrals_paid_;  // when the bucket of take_deferral() is full again
   std::optional<Error> full_quota_;
   client::Cache assignments_;
 };

@@ -6,7 +6,8 @@
 
 namespace witan::tasks {
 
-// The second condition protects a record that an operator has changed or deleted.
+// The leader has written the record and the assignment in one revision. So the second condition protects a record that
+// an operator has changed or deleted since.
 Write replacement(const Keys& keys, const Claim& claim, const Record& record) {
   const std::string key = keys.task(claim.id);
   Write write;

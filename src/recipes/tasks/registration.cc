@@ -21,8 +21,8 @@ Registration::Registration(WorkerContext& context, Handlers handlers)
 
 // ---- The key ------------------------------------------------------------------------------------
 
-// The key is the only place in a queue of its own, because client::Queue deletes a key that a late request creates
-// after the worker has left.
+// The key is created as the only waiter of a lock of its own, because client::Queue also deletes a key that a late
+// request creates after the worker has left.
 void Registration::enter() {
   if (ticket_ != 0 || is_closed_) return;
   WorkerRecord record = wanted_record();
@@ -83,7 +83,8 @@ void Registration::on_member(const client::TableChange& change) {
   if (change.deleted || parsed.kind != ParsedKey::Kind::Worker) return;
   const Result<WorkerRecord> record = decode_worker(change.item.value());
   if (!record) return;
-  // A leader is the oldest worker, so it has received the record of each other worker when that record was new.
+  // The time of arrival dates the reading. That is right for a leader: as the oldest worker, it has received the record
+  // of each other worker when that record was new.
   std::optional<ClockReading> reading;
   if (record->clock != WallTime()) reading = ClockReading{record->clock, context_.api.loop().now()};
   if (process_of(parsed.worker) != context_.name) clock_.set(key, reading);
@@ -150,7 +151,7 @@ void Registration::publish() {
   write.require(place_->key, Condition::Kind::ModifiedAt, own->modified)
       .put(place_->key, encode(wanted_record()), place_->lease);
   context_.batcher.add(std::move(write), Instant::never(), [this](const Result<Written>& written) {
-    if (written) return;  // The change of the key follows, also after a refusal.
+    if (written) return;  // The change of the key follows, also if the condition has failed.
     if (written.error().code == Code::Refused) context_.on_error(written.error());
     context_.later([this] {
       published_over_ = 0;

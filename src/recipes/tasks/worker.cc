@@ -20,7 +20,7 @@ namespace {
 // See review_stuck().
 constexpr Duration kShortestDrain = seconds(10);
 constexpr int kHangPerDrain = 10;
-// Longer than the pause between two requests for a lease, so that the last request has asked for the reserve.
+// Longer than the pause between two requests for a lease, so that the last request has asked for the quota's reserve.
 constexpr Duration kFirstLeaseCheck = client::Backoff::kLongest + seconds(1);
 
 }  // namespace
@@ -162,9 +162,10 @@ void Worker::abort(const Error& error) {
   context_.reconcile.schedule();
 }
 
-// 1. The registration gets the capacity 0, which refutes the assignments that the leader has in flight.
-// 2. A read, the *sweep*, finds the assignments that the watch has not delivered yet.
-// 3. The registration is deleted when all claims have ended.
+// 1. Stopping: the registration gets the capacity 0. The assignments that the leader has in flight then fail, because
+//    they require the previous revision of that key.
+// 2. Sweeping: a read finds the assignments that the watch has not delivered yet.
+// 3. Leaving: the registration is deleted when all claims have ended.
 // Test: TaskQueueTest.WorkerThatStopsSpendsNoAttempt
 void Worker::wind_down() {
   if (stage_ == Stage::Stopping && registration_.shows_stop()) sweep();

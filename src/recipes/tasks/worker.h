@@ -99,7 +99,7 @@ class Worker {
 
   Stage stage_ = Stage::Working;
   bool has_limit_ = false;  // stop_timer_ limits the last writes
-  Result<> result_;
+  Result<> result_;         // the error that has caused the stop; no error before a stop, and after stop()
   env::Timer stop_timer_;
 };
 

@@ -26,10 +26,11 @@ struct WorkerOptions {
   Duration timeout = seconds(5);  // for the last writes of a worker that stops
   FindZone find_zone = nullptr;   // null: the worker knows no time zone
   int64_t spares = 0;             // handlers beyond the capacity, which run in place of stuck ones
-  bool has_patient_stop = false;  // the end of the grace makes no handler hang
+  bool has_patient_stop = false;  // a stop abandons no handler, unless an error has caused the stop
 };
 
-// Outlives the parts. No callback runs after the destruction of the context.
+// Outlives the parts, and disables their callbacks only at its own destruction. So the destructor of a part must not
+// run a callback.
 struct WorkerContext {
   // Returns a cache of the keys below `prefix`. Each update of the cache schedules `reconcile`.
   client::Cache follow(const std::string& prefix, Function<void(const client::TableChange&)> on_change);

@@ -72,7 +72,8 @@ std::optional<Verdict> judge_members(const BootstrapState& known, const Round& r
 }
 
 // With more seeds than founders, each side of a network partition could have enough servers, so only the side with a
-// majority of the seeds may found a cluster. Fewer seeds than founders do not list all servers, and prove nothing.
+// majority of the seeds may found a cluster. With as many seeds as founders, each seed is a founder. Fewer seeds than
+// founders do not list all servers, and prove nothing.
 size_t seeds_that_must_answer(size_t seed_count, size_t founder_count) {
   if (seed_count < founder_count) return 0;
   return seed_count == founder_count ? seed_count : seed_count / 2 + 1;
@@ -115,7 +116,8 @@ std::string obstacle_to_founding(const BootstrapState& known, const Round& round
       fmt::join(silent, "; "));
 }
 
-// ---- Without a cluster file, the founders agree on addresses. The other protocol also uses these two functions.
+// ---- Without a cluster file, the founders agree on addresses.
+// The founding with a cluster file, in the next section, also uses these two functions.
 
 // Step 1: returns the addresses to promise. Adopts the proposal of another server if there is one. Otherwise the number
 // of empty servers must be exact, because servers could choose different subsets of a larger number. The error is the
