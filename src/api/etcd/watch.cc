@@ -24,8 +24,9 @@ constexpr Duration kRetryAfter = milliseconds(100);
 constexpr size_t kCatchUpBytes = size_t{1} << 20;
 // Revisions per read of history, as many as in etcd (watchBatchMaxRevs), because clients hold a response in memory.
 constexpr size_t kCatchUpRevisions = 1000;
-// Witan's own field of WatchCreateRequest (docs/internals/formats/access.md), and the most values of that field.
+// Witan's own fields of WatchCreateRequest (docs/internals/formats/access.md).
 constexpr int kPrefixesField = 1000;
+constexpr int kHidesNothingField = 1001;
 constexpr size_t kMaxWatchPrefixes = 256;
 
 // Returns the parts of `range` that have the prefixes of the request; none if the request has too many prefixes.
@@ -45,6 +46,16 @@ std::vector<store::KeyRange> parts_of(const etcdserverpb::WatchCreateRequest& re
     parts.push_back(std::move(part));
   }
   return parts;
+}
+
+bool hides_nothing(const etcdserverpb::WatchCreateRequest& request) {
+  const auto& fields = etcdserverpb::WatchCreateRequest::GetReflection()->GetUnknownFields(request);
+  for (int i = 0; i < fields.field_count(); ++i) {
+    const google::protobuf::UnknownField& field = fields.field(i);
+    if (field.number() == kHidesNothingField && field.type() == google::protobuf::UnknownField::TYPE_VARINT)
+      return field.varint() != 0;
+  }
+  return false;
 }
 
 bool may_read_all(const auth::Standing& caller, const store::KeyRange& range) {
@@ -140,6 +151,7 @@ void WatchStream::create(const etcdserverpb::WatchCreateRequest& request) {
   }
   watcher.previous = request.prev_kv();
   watcher.fragment = request.fragment();
+  watcher.hides_nothing = hides_nothing(request);
   watcher.progress = request.progress_notify();
   serials_[watcher.serial] = id;
 
@@ -314,7 +326,9 @@ void WatchStream::on_events(uint64_t serial, std::span<const EventRef> events) {
   }
   wanted_.clear();
   for (const EventRef& ref : events) {
-    if (wants(*watcher, ref)) wanted_.push_back(ref);
+    const Treatment treatment = treatment_of(*watcher, ref);
+    if (treatment == Treatment::Deny) return cancel(watcher->id, deny(watcher->range));
+    if (treatment == Treatment::Send) wanted_.push_back(ref);
   }
   if (wanted_.empty()) return;
   send_events(*watcher, wanted_, service_.header(wanted_.back().revision(), service_.client().view().term));
@@ -370,7 +384,11 @@ void WatchStream::on_history(uint64_t serial, const node::Answer<node::History>&
     fall_behind(*watcher, watcher->next);
     return retry_later();
   }
-  send_history(*watcher, *answer);
+  const bool is_sent = send_history(*watcher, *answer);
+  if (!is_sent) {
+    cancel(watcher->id, deny(watcher->range));
+    return catch_up();
+  }
   watcher->next = std::max(watcher->next, answer->through + 1);
   // No change between history and live events can be missing if `through` has reached the loop's revision (core F3).
   if (answer->caught_up && answer->through >= service_.watches().revision()) {
@@ -389,7 +407,7 @@ void WatchStream::retry_later() {
   });
 }
 
-void WatchStream::send_history(Watcher& watcher, const node::History& history) {
+bool WatchStream::send_history(Watcher& watcher, const node::History& history) {
   std::vector<BatchEvents> batches;
   batches.reserve(history.batches.size());
   const Header header = service_.header(std::max(history.revision, history.through), history.term);
@@ -405,12 +423,16 @@ void WatchStream::send_history(Watcher& watcher, const node::History& history) {
     }
     for (uint32_t i = 0; i < batch->changes.size(); ++i) {
       const store::Change& change = batch->changes[i];
-      if (!watcher.range.contains(change.key) || !wants(watcher, {&events, i})) continue;
+      if (!watcher.range.contains(change.key)) continue;
+      const Treatment treatment = treatment_of(watcher, {&events, i});
+      if (treatment == Treatment::Deny) return false;
+      if (treatment == Treatment::Skip) continue;
       wanted_.push_back({&events, i});
       bytes += events.event(i, watcher.previous).size();
     }
   }
   if (!wanted_.empty()) send_events(watcher, wanted_, header);
+  return true;
 }
 
 // The watcher is already created, so the cancellation is a response of its own. As in etcd, its header has no revision.
@@ -426,15 +448,16 @@ void WatchStream::send_compacted(Watcher& watcher, const node::History& history)
 // ---- responses ----------------------------------------------------------------------------------
 
 // The right on the range was checked before, but each event has the ACL of its znode.
-bool WatchStream::wants(const Watcher& watcher, const EventRef& event) const {
+WatchStream::Treatment WatchStream::treatment_of(const Watcher& watcher, const EventRef& event) const {
   const store::Change& change = event.get();
-  if (change.after ? watcher.no_put : watcher.no_delete) return false;
+  if (change.after ? watcher.no_put : watcher.no_delete) return Treatment::Skip;
   const auto has_key = [&](const store::KeyRange& part) { return part.contains(change.key); };
-  if (watcher.only_parts && std::ranges::none_of(watcher.parts, has_key)) return false;
-  if (event.events->batch().znode_events == nullptr || !service_.access().enabled()) return true;
+  if (watcher.only_parts && std::ranges::none_of(watcher.parts, has_key)) return Treatment::Skip;
+  if (event.events->batch().znode_events == nullptr || !service_.access().enabled()) return Treatment::Send;
   const std::string_view caller = subject();
-  return store::allows(event.events->acl_of(change.key), {&caller, 1}, store::perm::kRead) ||
-         standing().rights->is_root();
+  if (store::allows(event.events->acl_of(change.key), {&caller, 1}, store::perm::kRead) || standing().rights->is_root())
+    return Treatment::Send;
+  return watcher.hides_nothing ? Treatment::Deny : Treatment::Skip;
 }
 
 void WatchStream::send_events(Watcher& watcher, std::span<const EventRef> events, const Header& header) {

@@ -48,7 +48,8 @@ class WatchStream final : public StreamHandler, private ChangeSink {
     bool previous = false;
     bool fragment = false;
     bool progress = false;
-    bool quiet = true;  // nothing was sent since the last progress tick
+    bool hides_nothing = false;  // a change that a znode's ACL hides ends the watch
+    bool quiet = true;           // nothing was sent since the last progress tick
     State state = State::Dead;
     WatchHub::AttachmentId attachment = 0;  // when live
     store::Revision start;                  // as requested; 0: the present
@@ -71,7 +72,8 @@ class WatchStream final : public StreamHandler, private ChangeSink {
   void catch_up();
   void on_history(uint64_t serial, const node::Answer<node::History>& answer);
   void retry_later();
-  void send_history(Watcher& watcher, const node::History& history);
+  // Returns false, perhaps after some whole revisions, if a change must end the watch.
+  bool send_history(Watcher& watcher, const node::History& history);
   void send_compacted(Watcher& watcher, const node::History& history);
 
   std::string_view subject() const { return service_.transport().subject(call_); }
@@ -86,7 +88,8 @@ class WatchStream final : public StreamHandler, private ChangeSink {
   // Records a denial, and returns the reason for the client.
   std::string deny(const store::KeyRange& range);
 
-  bool wants(const Watcher& watcher, const EventRef& event) const;
+  enum class Treatment : uint8_t { Send, Skip, Deny };  // Deny: ends the watch
+  Treatment treatment_of(const Watcher& watcher, const EventRef& event) const;
   void send_events(Watcher& watcher, std::span<const EventRef> events, const Header& header);
   void send_response(const Watcher& watcher, std::span<const EventRef> events, const Header& header, bool more);
   void send_control(const etcdserverpb::WatchResponse& response);

@@ -118,6 +118,7 @@ struct EtcdFormat : MessageFormat {
     v.field(7, m.watch_id);
     v.field(8, m.fragment);
     v.field(1000, m.prefixes);
+    v.field(1001, m.hides_nothing);
   }
   static void fields(auto& v, Is<WatchCancelRequest> auto& m) { v.field(1, m.watch_id); }
   static void fields(auto&, Is<WatchProgressRequest> auto&) {}

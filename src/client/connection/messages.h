@@ -183,6 +183,8 @@ struct WatchCreateRequest {
   // The client needs only the keys of the range that have these prefixes, so Witan demands no right on the other keys.
   // A server may still send all keys, and etcd ignores the field.
   std::vector<std::string> prefixes{};
+  // Witan ends the watch with a denial at a change that a znode's ACL hides, and does not skip that change.
+  bool hides_nothing = false;
 };
 struct WatchCancelRequest {
   int64_t watch_id = 0;

@@ -55,7 +55,8 @@ WatchCreateRequest Watch::request() {
           .progress_notify = true,
           .prev_kv = options_.prev_kv,
           .fragment = true,
-          .prefixes = options_.prefixes};
+          .prefixes = options_.prefixes,
+          .hides_nothing = options_.hides_nothing};
 }
 
 void Watch::on_response(WatchResponse response) {

@@ -30,6 +30,7 @@ struct WatchOptions {
   // A batch that the server sends in fragments is delivered in these parts, because joining them takes linear time.
   bool in_parts = false;
   std::vector<std::string> prefixes{};  // as in WatchCreateRequest
+  bool hides_nothing = false;           // as in WatchCreateRequest
   std::optional<uint64_t> restores{};   // Api::restores() when `start` was learned; none: the present number
   // The watch continues without a gap after each refusal for which Resumption::waits() holds.
   bool resumes = false;
