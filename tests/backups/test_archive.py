@@ -70,6 +70,17 @@ def test_three_members_are_restored_to_a_time_with_a_higher_revision(make_recomm
     assert "nearest targets" in witan("restore", archive, "--to", "2001-01-01 00:00", "--dry-run", code=1)
 
 
+@pytest.mark.long
+def test_entries_cross_a_narrow_link(make_recommended):
+    cluster = make_recommended()
+    keeper = cluster.grant("archiver", "--backup")
+    keeper.start("witan archive archive")
+    keeper.logs("full backup")
+    cluster.network.narrow(keeper, "512kbit")  # one page then takes longer than a call's timeout, and than a lease
+    cluster.operator.run("head -c 900k /dev/urandom | witan put /large - && witan put /last 1")
+    eventually(lambda: keeper.witan("get", "/last", "--from", "archive", code=None) == "1", 90, pause_s=1)
+
+
 def test_wrong_keys_damage_and_foreign_directories_change_nothing(member, tmp_path):
     archive, data = tmp_path / "archive", tmp_path / "data"
     right, wrong = (["--key-file", tmp_path / name] for name in ("right", "wrong"))

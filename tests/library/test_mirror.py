@@ -7,6 +7,7 @@ import shutil
 import signal
 
 import pytest
+from kazoo.security import CREATOR_ALL_ACL
 
 import client
 import harness
@@ -383,17 +384,36 @@ def test_steps_of_the_manual_fail_over_and_back_twice(make_recommended):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("far", ["a", *harness.in_variants_run("b")])
-def test_backlog_crosses_a_narrow_link(make_recommended, far):
+@pytest.mark.parametrize("far, rate, count, size", [
+    ("a", "256kbit", 1, "900k"),  # the value takes longer than the timeouts of the calls that wait behind it
+    *(pytest.param(far, "1mbit", 30, "50k", marks=harness.VARIANT) for far in "ab")])
+def test_backlog_crosses_a_narrow_link(make_recommended, far, rate, count, size):
     a, b = make_recommended(name="a"), make_recommended(name="b")
     a.operator.witan("put", "/config/first", "1")
     command = f"witan mirror /config/ --to-context {b.operator.context}"
     a.operator.run(command + " --once")
-    a.operator.run("for n in $(seq 30); do head -c 50k /dev/urandom | witan put /config/$n -; done")
-    a.network.narrow({"a": a, "b": b}[far].members[0], "1mbit")
+    a.operator.run(f"for n in $(seq {count}); do head -c {size} /dev/urandom | witan put /config/$n -; done")
+    a.network.narrow({"a": a, "b": b}[far].members[0], rate)
     a.operator.witan("put", "/config/last", "1")
     a.operator.start(command)
     eventually(lambda: b.operator.witan("get", "/config/last", code=None), 90, pause_s=1)
+
+
+def test_mirror_stops_at_a_change_that_an_acl_hides(make_recommended):
+    a, b = make_recommended(name="a"), make_recommended(name="b").operator
+    mirror, znodes = a.grant("mirror", "--read", "/shop/", "--read", "/witan/mirrors/"), a.operator.kazoo()
+    znodes.create("/shop/limit", b"old", makepath=True)
+    command = f"witan mirror /shop/ --to-context {b.context}"
+    mirror.start(command)
+    mirror.logs("following")
+    znodes.set_acls("/shop/limit", CREATOR_ALL_ACL)
+    znodes.set("/shop/limit", b"new")
+    znodes.create("/shop/later", b"open")
+    assert mirror.process.wait(30) == 1 and "a znode's ACL" in mirror.log()
+    assert "a znode's ACL" in mirror.run(command, code=1)
+    assert "/shop/later" not in b.witan("get", "--prefix", "/shop/")
+    a.operator.run(command + " --once")
+    assert (b.witan("get", "/shop/limit"), b.witan("get", "/shop/later")) == ("new", "open")
 
 
 def test_promotion_names_the_places_that_need_more_than_keys_and_values(make_recommended):

@@ -143,7 +143,8 @@ void Channel::start(StreamKey key, Call& call) {
   // The timer of the call is due, for example after a pause of the process.
   if (now >= call.deadline) return;
   Headers headers = std::move(call.headers);
-  if (call.unary) headers.emplace_back("grpc-timeout", grpc_timeout_text(call.deadline - now));
+  // At the deadline, the server would reset a call whose answer still waits for the link.
+  if (call.unary && !extends_timeouts_) headers.emplace_back("grpc-timeout", grpc_timeout_text(call.deadline - now));
   call.stream =
       call.unary || call.download ? grpc_->call(call.path, call.request, headers) : grpc_->start(call.path, headers);
   call.sent = now;

@@ -76,7 +76,7 @@ class Channel : private Connector::Owner {
   uint64_t received_bytes() const { return received_bytes_; }
   bool is_receiving_since(uint64_t received_bytes) const;
   // Lets the timeout of a sent call begin again if the channel was receiving meanwhile. Only for a client whose
-  // calls have no deadline of a user or a lease.
+  // calls have no deadline of a user or a lease. The server then learns no deadline.
   void extend_timeouts_while_receiving() { extends_timeouts_ = true; }
 
   using Headers = wire::GrpcClientConnection::Headers;

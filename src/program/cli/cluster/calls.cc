@@ -55,6 +55,10 @@ Result<std::string> call_member(const Client& client, std::string_view path, std
   });
 }
 
+void extend_timeouts_while_receiving(const Client& client) {
+  library::Access::engine(client)->post([](client::Api& api) { api.channel().extend_timeouts_while_receiving(); });
+}
+
 // A member sends its own state, which may lag. So a linearizable read on the same connection comes first.
 Result<Download> download_snapshot(const Client& client, TakeSnapshot take, Freshness freshness) {
   library::Engine& engine = *library::Access::engine(client);

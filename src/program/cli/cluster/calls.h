@@ -18,6 +18,9 @@ namespace witan::cli {
 Result<std::string> call_member(const Client& client, std::string_view path, std::string_view request,
                                 client::Api::Effect effect);
 
+// See client::Channel::extend_timeouts_while_receiving(). The client must have no session.
+void extend_timeouts_while_receiving(const Client& client);
+
 // Parses a message of protobuf. Error: Unknown.
 template <class Response>
 Result<Response> parse_response(std::string_view bytes) {

@@ -37,17 +37,21 @@ namespace witan::cli {
 
 namespace {
 
-// Downloads have a connection of their own, so that they do not delay the entries.
+// Downloads have a connection of their own, so that they do not delay the entries. The entries have one, too: on a
+// narrow link a page takes longer than any timeout, and the renewal of the report's lease would wait behind that page.
 class ArchivedCluster final : public archive::Cluster {
  public:
-  ArchivedCluster(const Client& client, const Connection& connection) : client_(client), connection_(connection) {}
+  ArchivedCluster(const Client& client, const Connection& connection)
+      : client_(client), connection_(connection), reader_(connect(connection)) {
+    extend_timeouts_while_receiving(reader_);
+  }
 
   Result<std::string> read(uint64_t first, uint64_t last) override {
     witanpb::LogRange range;
     range.set_first(first);
     range.set_last(last);
     Result<std::string> page =
-        call_member(client_, "/witan.Archive/Read", range.SerializeAsString(), client::Api::Effect::Reads);
+        call_member(reader_, "/witan.Archive/Read", range.SerializeAsString(), client::Api::Effect::Reads);
     if (!page) return explain_missing_service(page.error());
     return page;
   }
@@ -69,6 +73,7 @@ class ArchivedCluster final : public archive::Cluster {
  private:
   const Client& client_;
   const Connection& connection_;
+  const Client reader_;
   std::atomic<bool> is_stopping_ = false;
 };
 
