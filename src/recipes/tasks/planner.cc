@@ -104,7 +104,7 @@ void Planner::unlink(const std::string& id, const Record& record) {
 }
 
 void Planner::apply_worker(const std::string& id, const client::Event& change) {
-  workers_.apply(id, decode_if_readable(change, decode_worker), change.kv.mod_revision);
+  workers_.apply(id, decode_if_readable(change, decode_worker), change.kv.create_revision, change.kv.mod_revision);
   if (const auto worker = workers_.members().find(id); worker != workers_.members().end()) {
     for (const std::string_view task : worker->second.tasks) mark_dirty(node_of(task));
   }

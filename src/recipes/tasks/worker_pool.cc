@@ -14,14 +14,6 @@ constexpr uint32_t kFailuresOfFailing = 3;
 constexpr Duration kFirstRest = milliseconds(100);
 constexpr uint32_t kRestDoublings = 8;
 
-WorkerHealth health_of(const WorkerPool::Member& member, const Demand& demand) {
-  if (member.failures >= kFailuresOfFailing) return WorkerHealth::Failing;
-  if (demand.failed_on.empty()) return WorkerHealth::Good;  // First attempts show whether a doubt is justified.
-  // A new leader knows of a failure only by the record of the task.
-  const bool failed_earlier = member.record->name == demand.failed_on && !member.has_succeeded;
-  return member.failures > 0 || failed_earlier ? WorkerHealth::Doubtful : WorkerHealth::Good;
-}
-
 // Orders the workers that may get a task; the default is the best.
 struct Preference {
   WorkerHealth health = WorkerHealth::Good;
@@ -44,8 +36,10 @@ void WorkerPool::change(const std::string& worker, Edit edit) {
   if (!member.record && member.tasks.empty()) members_.erase(found);
 }
 
-void WorkerPool::apply(const std::string& worker, std::optional<WorkerRecord> record, Revision modified) {
+void WorkerPool::apply(const std::string& worker, std::optional<WorkerRecord> record, Revision created,
+                       Revision modified) {
   change(worker, [&](Member& member) {
+    if (record) member.created = created;
     member.record = std::move(record);
     member.modified = modified;
   });
@@ -74,17 +68,52 @@ void WorkerPool::discharge(std::string_view task, const std::string& worker) {
 void WorkerPool::note_outcome(std::string_view task, const Record& running, const Record& next) {
   Member& member = members_.at(running.worker);
   if (next.state == State::Done) {
-    member.failures = 0;
-    member.last_failed.clear();
+    if (is_newcomer(member)) newcomers_ = {};
+    member.failures = {};
     member.has_succeeded = true;
     return;
   }
   // A task that was given back has one attempt less.
   const bool has_failed =
       (next.state == State::Waiting || next.state == State::Failed) && next.attempts == running.attempts;
-  if (!has_failed || member.last_failed == task) return;
-  ++member.failures;
-  member.last_failed = task;
+  if (!has_failed) return;
+  member.failures.add(task);
+
+  // A crash loses all tasks of the worker, and counts once.
+  if (next.lost_on != running.worker || !has_crashed(next.lost_on) || member.has_died) return;
+  member.has_died = true;
+  // Without a create revision, the worker has died before this leader has begun.
+  if (member.has_succeeded || member.created == 0) return;
+  if (newcomers_.count == 0) first_newcomer_ = member.created;
+  newcomers_.add(task);
+}
+
+void WorkerPool::Failures::add(std::string_view task) {
+  if (last != task) ++count;
+  last = task;
+}
+
+// ---- Health -------------------------------------------------------------------------------------
+
+bool WorkerPool::is_newcomer(const Member& member) const {
+  return newcomers_.count > 0 && !member.has_succeeded && member.created >= first_newcomer_;
+}
+
+bool WorkerPool::shares_failures(const Member& member) const {
+  return is_newcomer(member) && newcomers_.count > member.failures.count;
+}
+
+const WorkerPool::Failures& WorkerPool::failures_of(const Member& member) const {
+  return shares_failures(member) ? newcomers_ : member.failures;
+}
+
+WorkerHealth WorkerPool::health_of(const Member& member, const Demand& demand) const {
+  const uint32_t failures = failures_of(member).count;
+  if (failures >= kFailuresOfFailing) return WorkerHealth::Failing;
+  if (demand.failed_on.empty()) return WorkerHealth::Good;  // First attempts show whether a doubt is justified.
+  // A new leader knows of a failure only by the record of the task.
+  const bool failed_earlier = member.record->name == demand.failed_on && !member.has_succeeded;
+  return failures > 0 || failed_earlier ? WorkerHealth::Doubtful : WorkerHealth::Good;
 }
 
 // ---- Selection ----------------------------------------------------------------------------------
@@ -121,9 +150,9 @@ const std::string* WorkerPool::select(const Demand& demand) {
   }
 
   if (selected_preference.health == WorkerHealth::Failing && best != WorkerHealth::Failing) {
-    Member& member = selected->second;
-    member.rests_until = now_ + kFirstRest * (1 << std::min(member.failures - kFailuresOfFailing, kRestDoublings));
-    rest_ends_.insert(member.rests_until);
+    Failures& failures = shares_failures(selected->second) ? newcomers_ : selected->second.failures;
+    failures.rests_until = now_ + kFirstRest * (1 << std::min(failures.count - kFailuresOfFailing, kRestDoublings));
+    rest_ends_.insert(failures.rests_until);
   }
   return &selected->first;
 }
@@ -152,7 +181,7 @@ bool WorkerPool::admits(const Member& member, const Demand& demand, WorkerHealth
   const WorkerHealth health = health_of(member, demand);
   // Without a better worker, waiting would gain nothing.
   if (health == best) return true;
-  if (health == WorkerHealth::Failing && member.rests_until > now_) return false;
+  if (health == WorkerHealth::Failing && failures_of(member).rests_until > now_) return false;
   return health <= demand.tolerated;
 }
 

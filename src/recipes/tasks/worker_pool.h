@@ -36,18 +36,29 @@ struct Demand {
   friend auto operator<=>(const Demand&, const Demand&) = default;
 };
 
+// A worker that dies at each start comes back under a new key, often with a new name, and so would never have a
+// failure. The pool therefore judges such workers together. The *newcomers* are the workers without a success that have
+// registered since the first worker that has died without a success. Each such death is a failure of all newcomers, and
+// the first success of a newcomer clears them all.
 class WorkerPool {
  public:
+  struct Failures {
+    uint32_t count = 0;   // since the last success; repeated failures of one task count once
+    std::string last;     // the id of a task
+    Instant rests_until;  // while the count makes a worker failing
+
+    void add(std::string_view task);
+  };
   // Exists while a worker has a record or tasks.
   struct Member {
     std::optional<WorkerRecord> record;
+    Revision created = 0;
     Revision modified = 0;
     std::set<std::string_view> tasks;  // that take its room
     std::string_view lone_task;        // the one of `tasks` that runs alone
-    uint32_t failures = 0;             // since the last success; repeated failures of one task count once
-    std::string last_failed;           // the id of a task
+    Failures failures;
     bool has_succeeded = false;
-    Instant rests_until;  // while the worker is failing
+    bool has_died = false;  // the loss of a task has shown its crash
 
     bool takes_tasks() const { return record && record->capacity > 0; }
     // A task that runs alone wastes no place of a worker that has only one.
@@ -57,7 +68,7 @@ class WorkerPool {
   using Members = std::map<std::string, Member, std::less<>>;
 
   // Sets the record of a worker, or removes the record.
-  void apply(const std::string& worker, std::optional<WorkerRecord> record, Revision modified);
+  void apply(const std::string& worker, std::optional<WorkerRecord> record, Revision created, Revision modified);
   // The worker gets no more tasks until its record changes.
   void close(const std::string& worker);
   // The task takes room of the worker that `running` names. `task` must stay valid until discharge().
@@ -86,6 +97,11 @@ class WorkerPool {
   // Calls `edit` with the member, and then updates free_ and drops a member that is no longer needed.
   template <class Edit>
   void change(const std::string& worker, Edit edit);
+  bool is_newcomer(const Member& member) const;
+  // Whether the newcomers have more failures than this one of them, so that their failures count in place of its own.
+  bool shares_failures(const Member& member) const;
+  const Failures& failures_of(const Member& member) const;
+  WorkerHealth health_of(const Member& member, const Demand& demand) const;
   // select() for a task whose worker the rule has named.
   const std::string* select_bound(const Demand& demand);
   // The best health among the workers with the tags, whether or not they have room.
@@ -98,6 +114,8 @@ class WorkerPool {
   void drain_one(const Demand& demand, WorkerHealth best);
 
   Members members_;
+  Failures newcomers_;
+  Revision first_newcomer_ = 0;  // the create revision of its key; only while newcomers_ has a failure
   std::set<std::pair<int64_t, std::string_view>> free_;  // the workers with room, by their negated room
   std::set<Instant> rest_ends_;                          // after now_
   Instant now_;                                          // of the round

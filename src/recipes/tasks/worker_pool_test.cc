@@ -1,6 +1,7 @@
 // Bad workers and bad tasks cost only themselves.
 #include <gtest/gtest.h>
 
+#include <array>
 #include <string>
 #include <utility>
 #include <vector>
@@ -66,6 +67,42 @@ TEST_F(TaskQueueTest, WorkersThatFailEverythingGetFewTasksAndNoLastAttempt) {
   run(seconds(30));
   for (int i = 0; i < 100; ++i) EXPECT_EQ(record(std::to_string(i)).state, Done) << "one success ends the pauses";
   EXPECT_EQ(good.started, Ids{"long"});
+}
+
+// Each start of that worker has a new name, and dies before it finishes a task. The dead ones look idle for a TTL.
+TEST_F(TaskQueueTest, WorkerThatKeepsCrashingGetsFewTasksAndNoLastAttempt) {
+  constexpr int kTasks = 120;
+  const std::array sound = {&add_worker(4), &add_worker(4)};
+  std::array<size_t, 2> finished{};
+  const auto finish_sound_tasks = [&] {
+    for (size_t i = 0; i < sound.size(); ++i) {
+      for (; finished[i] < sound[i]->started.size(); ++finished[i]) sound[i]->finish(sound[i]->started[finished[i]]);
+    }
+  };
+  run();
+  for (int i = 0; i < kTasks; i += 4) {
+    TestWorker& dying = add_worker(4);
+    run();
+    dying.process.pause(true);
+    for (int id = i; id < i + 4; ++id) submit({std::to_string(id)});
+    run(seconds(2));
+    finish_sound_tasks();
+  }
+  for (int second = 0; second < 60; ++second) {
+    run(seconds(1));
+    finish_sound_tasks();
+  }
+  int retried = 0;
+  for (int i = 0; i < kTasks; ++i) {
+    EXPECT_EQ(record(std::to_string(i)).state, Done) << i;
+    retried += record(std::to_string(i)).attempts > 1 ? 1 : 0;
+  }
+  EXPECT_LT(retried, kTasks / 4);
+
+  add_quick_worker(4);
+  for (int i = 0; i < kTasks; ++i) submit({"new" + std::to_string(i)});
+  run(seconds(30));
+  EXPECT_EQ(record("new119").state, Done) << "one success of a new worker ends the pauses";
 }
 
 TEST_F(TaskQueueTest, FailingWorkerDoesNotPauseWithoutABetterOneForTheTags) {
