@@ -26,7 +26,7 @@ class KeptConnection {
     connection_ = std::move(connection);
   }
 
-  os::Network network;
+  os::Network network{{.drops_undelivered = true}};
   os::Loop loop{"consul"};
 
  private:

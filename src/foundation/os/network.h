@@ -24,8 +24,9 @@ struct NetworkOptions {
   // A connection that ends before its output was closed and flushed is reset, also if the process dies. So its peer
   // cannot take a part of the bytes for all of them.
   bool resets_unfinished = false;
-  // A connection that is destroyed drops the bytes that its peer has not acknowledged. Otherwise the kernel keeps
-  // sending these bytes, so that a request could arrive long after its caller has given up.
+  // A connection that is destroyed without close_after_flush() drops the bytes that its peer has not acknowledged.
+  // Otherwise the kernel keeps sending these bytes, so that a request could arrive long after its caller has given up.
+  // Every network that sends writes needs this option.
   bool drops_undelivered = false;
   // The children of fork() get no TCP socket of this network.
   bool closes_in_children = false;

@@ -117,7 +117,7 @@ void Stream::close_socket() {
   if (options_.resets_unfinished && is_finished && socket_.is_open()) {
     socket_.set_option(asio::socket_base::linger(false, 0), ignored);
   }
-  if (options_.drops_undelivered && has_undelivered_bytes(socket_)) {
+  if (options_.drops_undelivered && !closing_ && has_undelivered_bytes(socket_)) {
     socket_.set_option(asio::socket_base::linger(true, 0), ignored);
   }
   socket_.close(ignored);

@@ -134,7 +134,7 @@ std::vector<ServerReply> send_requests(RequestLoop on, const std::vector<env::Ad
 
 std::vector<ServerReply> SystemSender::send(const std::vector<env::Address>& servers,
                                             const std::vector<ServerRequest>& requests, Duration timeout) {
-  os::Network network;
+  os::Network network({.drops_undelivered = true});
   os::Loop loop("requests");
   const auto connect = [&](const env::Address& server, RequestLoop::Connected done) {
     env::Address& machine = machines_.try_emplace(server.text() + ' ' + server.preferred, server).first->second;

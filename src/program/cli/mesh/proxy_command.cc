@@ -81,7 +81,7 @@ Result<> run_proxy(const ConsulClient& client, proxy::Options options, std::opti
                      .max_silence = seconds(40),
                      .spare_descriptors = 64,
                      .log = {&sink, "network"}});
-  os::Network for_api;
+  os::Network for_api({.drops_undelivered = true});
   os::ClientNetwork api(for_api, client.tls);
   const auto credentials =
       std::make_shared<os::TlsCredentials>(os::CertificateFiles(), os::TlsUse::Server, std::vector<os::ClusterKey>());

@@ -21,6 +21,7 @@ constexpr size_t kSpareDescriptors = 64;
 os::NetworkOptions shared_loop_network() {
   os::NetworkOptions options;
   options.spare_descriptors = kSpareDescriptors;
+  options.drops_undelivered = true;
   options.closes_in_children = true;
   return options;
 }
