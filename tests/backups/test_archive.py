@@ -15,6 +15,7 @@ import client
 import consul_server
 import harness
 from clients.commands import witan
+from clusters import lasting_faults
 from scenes import access
 from waiting import eventually, wait_for
 
@@ -79,6 +80,21 @@ def test_entries_cross_a_narrow_link(make_recommended):
     cluster.network.narrow(keeper, "512kbit")  # one page then takes longer than a call's timeout, and than a lease
     cluster.operator.run("head -c 900k /dev/urandom | witan put /large - && witan put /last 1")
     eventually(lambda: keeper.witan("get", "/last", "--from", "archive", code=None) == "1", 90, pause_s=1)
+
+
+@pytest.mark.accept
+@pytest.mark.variants
+def test_archiver_whose_disk_hangs_is_reported(make_recommended):
+    cluster = make_recommended()
+    keeper = cluster.grant("archiver", "--backup")
+    lasting_faults.prepare_disk(keeper)
+    keeper.start("witan archive archive")
+    keeper.logs("full backup")
+    with lasting_faults.hanging_disk(keeper):
+        cluster.operator.witan("put", "/a", "1")
+        eventually(lambda: "archives that fall behind: 1" in cluster.operator.witan("status"), 120, pause_s=2)
+        assert "check the archive's disk" in keeper.log()
+    eventually(lambda: "fall behind" not in cluster.operator.witan("status"), 30, pause_s=1)
 
 
 def test_wrong_keys_damage_and_foreign_directories_change_nothing(member, tmp_path):

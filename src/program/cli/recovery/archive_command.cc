@@ -127,7 +127,7 @@ class ArchiveRun {
       if (is_last && !followed && !archiver_.is_current())
         return fail(followed.error().code, "the archive may lack the last changes: " + followed.error().message);
       show_trouble(result);
-      if (status_report_) status_report_->set_failing(!result || archiver_.has_failed_full());
+      if (status_report_) status_report_->end_round(!result || archiver_.has_failed_full(), interval);
       if (is_last || (is_once && !full_.valid() && !archiver_.wants_full())) return {};
       if (followed && !is_busy() && archiver_.wants_full()) start_full();
       const Duration pause = (archiver_.is_complete() && !is_once) || !followed

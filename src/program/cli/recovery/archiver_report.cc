@@ -9,6 +9,7 @@
 
 #include "client/library/access.h"
 #include "client/library/engine.h"
+#include "foundation/os/boot_time.h"
 #include "foundation/os/machine.h"
 #include "foundation/wire/report_keys.h"
 #include "foundation/wire/url.h"
@@ -17,6 +18,9 @@
 
 namespace witan::cli {
 namespace {
+
+// Far above a usual round, also with a bucket. An archive that is this late is worth a warning, whatever the cause.
+constexpr Duration kLongestRound = seconds(60);
 
 // All spellings of one directory must give one folder, or a restart could leave a silent archive behind. Two machines
 // may use the same path, so the time of the directory's creation follows. A host name would change with each container.
@@ -36,11 +40,25 @@ void explain_missing_reports() {
 
 }  // namespace
 
-ArchiverReport::ArchiverReport(const Client& client, std::string_view place) : client_(client) {
+ArchiverReport::ArchiverReport(const Client& client, std::string_view place)
+    : client_(client), round_due_(os::boot_now() + kLongestRound) {
   library::Access::engine(client)->post([this, folder = folder_of_archive(place)](client::Api& api) {
-    client::Reporter::Handlers handlers{[this] { return is_failing_.load(); }, [] { explain_missing_reports(); }};
+    client::Reporter::Handlers handlers{[this] { return is_failing(); }, [] { explain_missing_reports(); }};
     reporter_ = std::make_unique<client::Reporter>(api, folder, os::describe_host().name, std::move(handlers));
   });
+}
+
+void ArchiverReport::end_round(bool has_failed, Duration pause) {
+  is_failing_ = has_failed;
+  round_due_ = os::boot_now() + pause + kLongestRound;
+}
+
+bool ArchiverReport::is_failing() {
+  const bool is_overdue = os::boot_now() > round_due_.load();
+  if (is_overdue && !was_overdue_)
+    print_error("witan: the archive falls behind: one copy has taken a minute; check the archive's disk, and the link");
+  was_overdue_ = is_overdue;
+  return is_overdue || is_failing_;
 }
 
 // Waits for the loop, because the reporter refers to this object.
