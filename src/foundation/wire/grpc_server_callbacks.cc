@@ -73,8 +73,11 @@ struct GrpcServerConnection::Callbacks {
     return 0;
   }
 
-  static int invalid_frame(nghttp2_session*, const nghttp2_frame*, int error, void* user) {
-    static_cast<Session*>(user)->handler_.on_refused(nghttp2_strerror(error));
+  static int invalid_frame(nghttp2_session*, const nghttp2_frame* frame, int error, void* user) {
+    auto& self = *static_cast<Session*>(user);
+    // Go's client closes with a GOAWAY that names one of its own streams. That is invalid, but refuses no request.
+    if (frame->hd.type == NGHTTP2_GOAWAY) self.client_leaves_ = true;
+    if (!self.client_leaves_) self.handler_.on_refused(nghttp2_strerror(error));
     return 0;
   }
 
@@ -109,7 +112,7 @@ struct GrpcServerConnection::Callbacks {
       if (frame->goaway.opaque_data_len > 0) {
         self.close_reason_.append(": ").append(text_of(frame->goaway.opaque_data, frame->goaway.opaque_data_len));
       }
-      self.handler_.on_refused(self.close_reason_);
+      if (!self.client_leaves_) self.handler_.on_refused(self.close_reason_);
     }
     return 0;
   }

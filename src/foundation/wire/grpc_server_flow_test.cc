@@ -683,6 +683,15 @@ TEST(GrpcGoAway, OpenStreamsFinishAndNewOnesAreRefused) {
   EXPECT_EQ(j.server.close_reason(), "stopping");
 }
 
+TEST(GrpcGoAway, GoodbyeOfAGoClientIsNoRefusal) {
+  ConnectedPair j;
+  j.run();
+  j.to_server(std::string("\0\0\x08\x07\0\0\0\0\0\0\0\0\x01\0\0\0\0", 17));  // GOAWAY with the last stream 1
+  j.run();
+  EXPECT_TRUE(j.server.wants_close());
+  EXPECT_THAT(j.handler.refusals, ElementsAre());
+}
+
 TEST(GrpcGoAway, SilentClientDelaysTheStopByOneSecondAtMost) {
   ConnectedPair j;
   j.run();

@@ -163,6 +163,7 @@ class GrpcServerConnection::Session {
   // ---- the end
   Instant second_goaway_ = Instant::never();  // when the second GOAWAY of a graceful stop is sent
   bool terminated_ = false;                   // terminate() was called
+  bool client_leaves_ = false;                // it has sent an invalid GOAWAY
   bool last_frame_out_ = false;               // the GOAWAY of terminate() is in the output
   std::string close_reason_;
 };

@@ -20,6 +20,7 @@ class RecordingHandler : public GrpcHandler {
  public:
   using Hook = std::function<void(StreamId, std::string_view)>;
 
+  void on_refused(std::string_view why) override { refusals.emplace_back(why); }
   void on_call(const GrpcCall& call) override {
     log.push_back(fmt::format("{} call {}", call.stream, call.path));
     deadlines[call.stream.value] = call.deadline;
@@ -45,6 +46,7 @@ class RecordingHandler : public GrpcHandler {
     if (when_writable) when_writable(stream, {});
   }
 
+  std::vector<std::string> refusals;
   std::vector<std::string> log;
   std::map<int32_t, Instant> deadlines;
   std::string authority;
