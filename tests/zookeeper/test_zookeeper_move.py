@@ -51,6 +51,7 @@ def test_founders_serve_the_tree_the_acls_and_the_sessions_of_zookeeper(make_zoo
     assert {one.session for one in sessions} == life.sessions
     assert_has(sessions[0], found)
     assert "the tree matches ZooKeeper's digests" in first.log() and "digest:shop, digest:user:" in first.log()
+    assert "the ACL of /" not in first.log()
     for one in sessions:
         one.close()
 
@@ -62,6 +63,19 @@ def test_founders_serve_the_tree_the_acls_and_the_sessions_of_zookeeper(make_zoo
         other.kazoo().get("/shop/own")
     operator.witan("auth", "user", "passwd", "shop", stdin="earlier")
     assert shop.kazoo(auth_data=[("digest", "shop:earlier")]).get("/shop/own")[0] == b"2"
+
+
+def test_founders_warn_of_an_acl_of_the_root(make_zookeeper, make_recommended):
+    (old,) = make_zookeeper(kind="zookeeper", extra=SMALL)
+    with connect(old) as session:
+        session.value(zk.set_acl("/", [zk.Acl(zk.READ, "world", "anyone")]))
+    cluster = make_recommended(1, "--election-ms 500", start=False)
+    cluster.start(f"--restore-from {old.data_dir}")
+    assert "the ACL of / also keeps" in cluster.members[0].log()
+    app = cluster.grant("app", "--write", "/queue/")
+    app.witan("put", "/queue/job", "1", code=1)
+    cluster.operator.kazoo().create("/queue")
+    app.witan("put", "/queue/job", "1")
 
 
 def test_export_returns_after_zookeeper_has_changed_it(make_zookeeper, make_recommended):

@@ -53,6 +53,12 @@ Result<node::Backup> backup_from_zookeeper(const migrate::zookeeper::Options& di
   report += migrate::zookeeper::describe(imported);
   if (const std::string names = migrate::zookeeper::names_in_acls(imported, {"digest", "sasl", "x509"}); !names.empty())
     report += fmt::format("the ACLs name {}: use the same names with `witan grant`\n", names);
+  if (migrate::zookeeper::has_guarded_root(imported)) {
+    report +=
+        "the ACL of / also keeps clients of etcd and Consul from writing below a top-level path that does not exist: "
+        "as "
+        "root, create such paths with a client of ZooKeeper, also /consul\n";
+  }
   // The servers of an ensemble have the same tree in different files, so the checksum covers the state.
   const auto hash = sha1(fmt::format("{} {} {}", state->digest().high, state->digest().low, state->revision()));
   return node::Backup{.store = std::move(state), .checksum = {hash.begin(), hash.end()}};

@@ -39,6 +39,16 @@ std::string names_in_acls(const Imported& tree, std::initializer_list<std::strin
   return join_first_names(names);
 }
 
+bool has_guarded_root(const Imported& tree) {
+  constexpr int32_t kCreateAndDelete = 4 | 8;
+  const auto root = std::ranges::find(tree.znodes, "/", &Znode::path);
+  int32_t of_everybody = 0;
+  for (const Acl& entry : tree.acls.at(root->acl)) {
+    if (entry.scheme == "world") of_everybody |= entry.permissions;
+  }
+  return (of_everybody & kCreateAndDelete) != kCreateAndDelete;
+}
+
 std::string users_with_several_digests(const Imported& tree) {
   std::map<std::string, std::string> first_ids;  // by name
   std::set<std::string> names;
