@@ -10,6 +10,14 @@ def states(placement):
     return [[(one.participant, one.state) for one in part.replicas] for part in placement.status().partitions]
 
 
+def test_generator_is_no_handler_of_transitions(session):
+    def opens(transition):
+        yield transition
+
+    with pytest.raises(TypeError, match="would never run"):
+        session.participant("/p", id="a").transitions()(opens)
+
+
 def test_calls_and_tasks_reach_the_primary_and_a_failed_transition_is_reset(client, session):
     placement, router, queue = client.placement("/p"), client.router("/p"), session.queue("/q")
     placement.ensure(witan.PlacementSpec(2, model=witan.LEADER_STANDBY, own_planner=True))

@@ -1,6 +1,7 @@
 """Participant: a program that serves the partitions of a placement."""
 
 import contextlib
+import inspect
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Generic, Literal
@@ -78,6 +79,9 @@ class Participant(Handle[Mode]):
         """
 
         def decorate(handler: Callable[[Transition[Mode]], object]) -> Runner[Mode]:
+            if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
+                raise TypeError("a handler with `yield` would never run, although its transitions would succeed")
+
             async def change(native: Any) -> None:
                 transition = _transition_of(self, native, has_data=storage is not None)
                 with CancelledAfter(transition.stop, f"a transition of partition {transition.partition}"):
