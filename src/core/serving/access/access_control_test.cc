@@ -365,5 +365,26 @@ TEST_F(AccessControlTest, TheSetupWarnsOnlyWhenARetryFails) {
   EXPECT_TRUE(tables().settings.default_allow);
 }
 
+TEST_F(AccessControlTest, TheWarningOfTheSetupEndsWhenAnotherMemberHasSecuredTheCluster) {
+  struct Raised final : LogSink {
+    bool enabled(LogLevel) const override { return false; }
+    void write(LogLevel, std::string_view, std::string_view) override {}
+    void count_lasting_warning(std::string_view, int change) override { count += change; }
+    int count = 0;
+  } raised;
+  const node::NotApplied no_leader{node::Refusal::Other, "no leader"};
+  client.next_outcome = no_leader;
+  const AccessWishes wishes{.founding_revision = tables().revision, .on_secured = [] {}};
+  AccessSetup setup(loop, client, options, wishes, Logger(&raised, "server"));
+  client.change_access([](auth::Change& nothing) { nothing.put.settings = {}; });
+  loop.run_for(milliseconds(500));
+  client.next_outcome = no_leader;
+  loop.run_for(seconds(1));
+  ASSERT_EQ(raised.count, 1);
+  client.change_access([](auth::Change& secured) { secured.put.settings = {.enabled = true, .secret = "secret"}; });
+  loop.run_for(seconds(3));
+  EXPECT_EQ(raised.count, 0);
+}
+
 }  // namespace
 }  // namespace witan::api::access_control_test

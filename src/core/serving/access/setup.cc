@@ -32,6 +32,7 @@ bool AccessSetup::awaits_securing(const auth::Tables& tables) const {
 void AccessSetup::run() {
   if (on_secured_ && !awaits_securing(access_.judge().tables())) std::exchange(on_secured_, nullptr)();
   const bool has_work = is_first_ || on_secured_ || (wishes_.enable && !access_.enabled());
+  if (!has_work) failure_.end();  // another member has stored the settings
   if (!has_work || busy_ || stopped_ || client_.view().leader == kNoMember) return;
   busy_ = true;
   const auto planner = [this](const auth::Tables& tables, auth::Change& change) {
