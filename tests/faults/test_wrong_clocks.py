@@ -112,3 +112,16 @@ def test_logins_work_at_and_from_a_member_with_a_wrong_clock(make_recommended, c
             assert app.https(2379, "POST", "/v3/kv/range", {"key": "YQ=="}, headers, member).status == 200
         (problem,) = json.loads(app.witan("status", "--json", code=None))["complaints"]
         assert problem.startswith("the clock of n1 differs")
+
+
+@pytest.mark.long
+def test_age_means_one_moment_at_all_members(make_recommended, clock_ahead):
+    cluster = make_recommended(3)
+    wrong, operator = cluster.members[0], cluster.operator
+    operator.witan("put", "/app/color", "red")
+    with clock_ahead(wrong, 900):
+        wrong.restart()
+    recent = f"witan history /app/ --since 5m --context {cluster.seed} --endpoints https://{wrong.address}:2379"
+    sound = operator.run(recent.replace(wrong.address, cluster.members[1].address), code=None)
+    eventually(lambda: operator.run(recent, code=None) == sound, 20)
+    assert "/app/color" in sound

@@ -32,7 +32,7 @@ void archive_read(Service& service, CallKey call, std::string_view message) {
   witanpb::LogRange request;
   if (!service.parse(call, message, request)) return;
   const auto reply = [&service, call, first = request.first(),
-                      asked = service.loop().wall()](const node::Answer<node::LogPage>& page) {
+                      asked = service.access().now()](const node::Answer<node::LogPage>& page) {
     if (!page) return service.fail(call, status_of(page.error()));
     witanpb::LogPage response = message_of_page(*page);
     response.set_asked_ms(asked.ms);

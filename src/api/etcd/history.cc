@@ -36,7 +36,7 @@ Function<void(Result<Message>)> history_reply(Service& service, CallKey call) {
 void history_locate(Service& service, CallKey call, std::string_view message) {
   const Result<undo::Moment> moment = undo::decode<undo::Moment>(message);
   if (!moment) return service.fail(call, Error::Unmarshal);
-  const auto locate = [moment = *moment, now = service.loop().wall()](const store::Past& past) {
+  const auto locate = [moment = *moment, now = service.access().now()](const store::Past& past) {
     return undo::locate(past, moment, now);
   };
   undo::read_past(service.client(), service.caller(call), locate, history_reply<undo::Location>(service, call));

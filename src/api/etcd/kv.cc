@@ -74,7 +74,7 @@ void kv_range(Service& service, CallKey call, std::string_view message) {
                           if (service.settle(call, answer) == nullptr) return;
                           auto& result = std::get<store::RangeResult>(answer->reply.result);
                           const Header header = service.header(result.revision, answer->term);
-                          std::string times = with_times ? times_field(service.loop().wall(), result) : std::string();
+                          std::string times = with_times ? times_field(service.access().now(), result) : std::string();
                           reply_range(service, call, header, std::move(result), keys_only, answer->memory,
                                       std::move(times));
                         });

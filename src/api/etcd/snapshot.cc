@@ -134,7 +134,7 @@ class SnapshotCall final : public StreamHandler {
   Sha256 digest_;
   std::string buffer_;  // less than one blob
   std::unique_ptr<SnapshotContainer> container_;
-  const WallTime begun_ = service_.loop().wall();
+  const WallTime begun_ = service_.access().now();
   bool is_foreign_ = false;  // the client is of another project, and the feature level allows its special treatment
   uint64_t remaining_ = 0;   // unsent bytes of the container
   bool started_ = false;

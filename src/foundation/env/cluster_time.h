@@ -1,5 +1,7 @@
-// ClusterTime: the time by which a member issues and judges tokens (core C4). Tokens travel between members, so a
-// member with a wrong clock would otherwise refuse the tokens of the others, or issue tokens that they refuse.
+// ClusterTime: the time by which a member issues and judges tokens, and measures the age of writes and backups (core
+// C4). Tokens travel between members, so a member with a wrong clock would otherwise refuse the tokens of the others,
+// or issue tokens that they refuse. It would also take an age such as "ten minutes ago" for another moment than they
+// do.
 #pragma once
 
 #include <atomic>

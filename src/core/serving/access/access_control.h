@@ -36,7 +36,7 @@ class AccessControl {
 
   const AccessOptions& options() const { return options_; }
   env::Loop& loop() const { return loop_; }
-  // The time for the expiry of tokens.
+  // The time of the majority's clocks (env::ClusterTime).
   WallTime now() const { return options_.time.now(loop_); }
   const auth::Judge& judge() const { return client_.judge(); }
   bool enabled() const { return judge().enabled(); }
