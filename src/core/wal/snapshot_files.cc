@@ -82,8 +82,9 @@ Result<std::unique_ptr<SnapshotReader>> SnapshotFiles::read(raft::Index index) {
 Result<std::unique_ptr<SnapshotChunks>> SnapshotFiles::chunks(raft::Index index) {
   const auto reader = TRY(read(index));
   const raft::SnapshotMeta& meta = reader->meta();
-  auto file = TRY(disk_.open(directory_ + "/" + snapshot_name(meta.index, meta.term), env::OpenMode::Read));
-  return std::make_unique<SnapshotChunks>(meta, std::move(file), reader->file_bytes());
+  const std::string path = directory_ + "/" + snapshot_name(meta.index, meta.term);
+  auto file = TRY(disk_.open(path, env::OpenMode::Read));
+  return std::make_unique<SnapshotChunks>(path, meta, std::move(file), reader->file_bytes());
 }
 
 Result<std::unique_ptr<UnfinishedFile>> SnapshotFiles::unfinished() {

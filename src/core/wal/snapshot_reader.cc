@@ -122,6 +122,15 @@ Result<Blob> SnapshotChunks::read(uint64_t offset, size_t max_bytes) {
   Blob out = Blob::uninitialized(std::min<uint64_t>(max_bytes, size_ - offset));
   const auto got = TRY(file_->read_at(offset, std::span(out.mutable_data(), out.size())));
   if (got != out.size()) return fail(Code::Io, "a snapshot file was truncated while it was sent");
+  if (offset != summed_) return out;
+  const uint64_t covered = size_ - sizeof(crc_);
+  if (offset < covered) crc_ = crc32c(out.view().substr(0, covered - offset), crc_);
+  summed_ += out.size();
+  if (summed_ < size_) return out;
+  std::string footer_bytes(kFooterSize, '\0');
+  TRY(file_->read_at(size_ - kFooterSize, footer_bytes));
+  const Result<SnapshotFooter> footer = decode_footer(footer_bytes);
+  if (!footer || footer->crc != crc_) return damaged(path_, size_ - kFooterSize, "the checksum of the file is wrong");
   return out;
 }
 

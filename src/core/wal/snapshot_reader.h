@@ -52,18 +52,22 @@ class SnapshotReader {
 // Reads the bytes of a snapshot file, to send them to a member that is behind. The receiver verifies them.
 class SnapshotChunks {
  public:
-  SnapshotChunks(raft::SnapshotMeta meta, std::unique_ptr<env::File> file, uint64_t size)
-      : meta_(std::move(meta)), file_(std::move(file)), size_(size) {}
+  SnapshotChunks(std::string path, raft::SnapshotMeta meta, std::unique_ptr<env::File> file, uint64_t size)
+      : path_(std::move(path)), meta_(std::move(meta)), file_(std::move(file)), size_(size) {}
 
   const raft::SnapshotMeta& meta() const { return meta_; }
   uint64_t size() const { return size_; }
   // Returns the bytes from `offset` on, at most `max_bytes`; empty at the end. A deleted file stays readable.
+  // Errors: Io; Corrupt for the last piece of a damaged file, if all pieces were read in order.
   Result<Blob> read(uint64_t offset, size_t max_bytes);
 
  private:
+  const std::string path_;
   const raft::SnapshotMeta meta_;
   std::unique_ptr<env::File> file_;
   const uint64_t size_;
+  uint64_t summed_ = 0;  // the end of the pieces that were read in order
+  uint32_t crc_ = 0;     // of these pieces, without the checksum in the file's last bytes
 };
 
 }  // namespace witan::wal

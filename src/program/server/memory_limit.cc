@@ -1,5 +1,6 @@
 #include "program/server/memory_limit.h"
 
+#include <algorithm>
 #include <optional>
 
 #include "foundation/os/memory.h"
@@ -8,6 +9,11 @@
 namespace witan::server {
 
 void report_memory_limit(int64_t quota, env::Metrics& metrics, env::Loop& loop, const Logger& log) {
+  metrics.add(loop, [quota](env::MetricPage& page) {
+    constexpr env::Metric kOwn{"witan_own_quota_bytes", env::MetricKind::Gauge,
+                               "The memory quota that applies when this member leads; 0: there is none."};
+    page.add(kOwn, static_cast<double>(std::max<int64_t>(quota, 0)));
+  });
   const std::optional<os::MemoryLimit> limit = os::process_memory_limit();
   if (!limit) return;
   metrics.add(loop, [bytes = limit->bytes](env::MetricPage& page) {

@@ -1,4 +1,5 @@
-// A limit of the process's memory that the default quota ignores. `witan status` compares that limit with the quota.
+// The limits of this member's memory that `witan status` compares: its own quota, and a limit of the process that the
+// default quota ignores.
 #pragma once
 
 #include <cstdint>
@@ -8,7 +9,7 @@
 
 namespace witan::server {
 
-// Adds the limit to `metrics` on `loop`, and logs a warning if `quota` does not fit. Does nothing without a limit.
+// Adds both to `metrics` on `loop`, and logs a warning if `quota` does not fit into the limit of the process.
 void report_memory_limit(int64_t quota, env::Metrics& metrics, env::Loop& loop, const Logger& log);
 
 }  // namespace witan::server

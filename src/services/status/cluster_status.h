@@ -121,6 +121,7 @@ struct MemberStatus {
   int64_t open_files = 0;
   int64_t max_files = 0;
   std::optional<int64_t> history_bytes = {};
+  int64_t own_quota = 0;    // bytes; applies when this member leads; 0: none, or not reported
   int64_t hold_left_s = 0;  // after a restore
   bool backup_is_download = false;
   bool serves_plain_clients = false;  // at a port for clients, although other ports have TLS

@@ -201,6 +201,16 @@ TEST(Verdict, EachErrorOfAMemberIsAProblem) {
   EXPECT_THAT(problems_of(cluster), ElementsAre("n2 has no leader", HasSubstr("held after a restore for 9 s")));
 }
 
+TEST(Verdict, MemberThatLagsReportsNoOutageOfThePast) {
+  for (const std::string error : {"witan: writes are held after a restore", "memberID:1 alarm:NOSPACE"}) {
+    ClusterStatus cluster = with_clocks({0, 0, 0});
+    cluster.members[1].errors = {error};
+    EXPECT_EQ(verdict_of(cluster), Verdict::NotServing);
+    ++cluster.members[0].applied;
+    EXPECT_EQ(verdict_of(cluster), Verdict::Healthy);
+  }
+}
+
 TEST(Verdict, EarlierReleasesAreHealthyAndProveTheirLinksByPings) {
   const auto with_pongs = [](const std::string& count) {
     ClusterStatus cluster = with_clocks({0, 0, 0});

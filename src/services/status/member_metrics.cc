@@ -172,6 +172,7 @@ void read_resources(std::string_view page, MemberStatus& status) {
   status.open_files = whole_metric(page, "process_open_fds").value_or(0);
   status.max_files = whole_metric(page, "process_max_fds").value_or(0);
   status.history_bytes = whole_metric(page, "witan_history_bytes");
+  status.own_quota = whole_metric(page, "witan_own_quota_bytes").value_or(0);
   status.process_memory_limit = whole_metric(page, "witan_process_memory_limit_bytes");
   status.prefixes = prefixes_in(page);
 }

@@ -54,13 +54,25 @@ std::set<std::string> errors_where(const ClusterStatus& cluster, auto is_wanted)
   return errors;
 }
 
+// For an error of the replicated state. A member that lags, such as a new learner, reports a state that has ended.
+std::set<std::string> present_errors_where(const ClusterStatus& cluster, auto is_wanted) {
+  const MemberStatus* const newest = cluster.newest_where([](const MemberStatus&) { return true; });
+  const uint64_t applied = newest == nullptr ? 0 : newest->applied;  // null: no answer lists the members
+  std::set<std::string> errors;
+  for (const MemberStatus& member : cluster.members) {
+    if (member.answers() && member.applied >= applied)
+      std::ranges::copy_if(member.errors, std::inserter(errors, errors.end()), is_wanted);
+  }
+  return errors;
+}
+
 bool is_alarm(std::string_view error, std::string_view kind) {
   return error.starts_with(kAlarmOfMember) && error.contains(std::string(kAlarmKind).append(kind));
 }
 
-Cases alarms(const ClusterStatus& cluster, std::string_view kind) {
+Cases alarms(const ClusterStatus& cluster, const std::set<std::string>& errors) {
   Cases cases;
-  for (const std::string& error : errors_where(cluster, [kind](const auto& one) { return is_alarm(one, kind); })) {
+  for (const std::string& error : errors) {
     const std::string id = error.substr(kAlarmOfMember.size(), error.find(kAlarmKind) - kAlarmOfMember.size());
     const auto has_id = [&id](const MemberStatus& member) { return std::to_string(member.id.value) == id; };
     const auto member = std::ranges::find_if(cluster.members, has_id);
@@ -182,13 +194,18 @@ Cases datacenter_contradicted(const ClusterStatus& cluster) {
 
 // ---- Errors that stop writes
 
-Cases alarm_nospace(const ClusterStatus& cluster) { return alarms(cluster, "NOSPACE"); }
+Cases alarm_nospace(const ClusterStatus& cluster) {
+  return alarms(cluster, present_errors_where(cluster, [](const auto& one) { return is_alarm(one, "NOSPACE"); }));
+}
 
-Cases alarm_corrupt(const ClusterStatus& cluster) { return alarms(cluster, "CORRUPT"); }
+// Any member counts, because a corrupt member may have stopped to apply entries.
+Cases alarm_corrupt(const ClusterStatus& cluster) {
+  return alarms(cluster, errors_where(cluster, [](const auto& one) { return is_alarm(one, "CORRUPT"); }));
+}
 
 // Each member counts the time from its own start, so the leader's time decides.
 Cases writes_held(const ClusterStatus& cluster) {
-  const auto errors = errors_where(cluster, [](const std::string& one) { return one.contains(kWritesHeld); });
+  const auto errors = present_errors_where(cluster, [](const std::string& one) { return one.contains(kWritesHeld); });
   if (errors.empty()) return {};
   const MemberStatus* const leader = cluster.leader();
   const int64_t left_s = leader == nullptr ? 0 : leader->hold_left_s;

@@ -101,10 +101,15 @@ Cases files_nearly_exhausted(const ClusterStatus& cluster) {
   });
 }
 
-// The history does not count, because a member compacts it to make room.
+// The history does not count, because a member compacts it to make room. The leader's quota applies, so the smaller
+// quota of a follower would stop the writes only after an election.
 Cases quota_nearly_full(const ClusterStatus& cluster) {
   return members_where(cluster, [](const MemberStatus& member) {
-    return member.history_bytes && member.quota > 0 && member.in_use - *member.history_bytes > member.quota / 5 * 4;
+    if (!member.history_bytes) return false;
+    const auto is_tight = [data = member.in_use - *member.history_bytes](int64_t quota) {
+      return quota > 0 && data > quota / 5 * 4;
+    };
+    return is_tight(member.quota) || is_tight(member.own_quota);
   });
 }
 

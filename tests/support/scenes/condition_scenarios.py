@@ -3,6 +3,7 @@
 import base64
 import concurrent.futures
 import json
+import os
 import re
 import shutil
 import signal
@@ -293,6 +294,17 @@ def quotas_fill_up(bed):
     etcd.call("Alarm", action="DEACTIVATE", **alarm)
 
 
+@scenario("quota_nearly_full", "settings_differ")
+def follower_has_less_memory(bed):
+    bed.start(3)
+    _, small, _ = followers_of(bed)
+    small.restart("--memory-quota 1MiB")
+    bed.operator.witan("put", "/big", "-", stdin="x" * 900_000)
+    yield "quota_nearly_full", "settings_differ"
+    assert bed.found()["quota_nearly_full"]["members"] == [small.name]
+    small.restart()
+
+
 @scenario("disk_nearly_full", "inodes_nearly_exhausted")
 def disk_fills_up(bed):
     (member,) = bed.start(1, start=False)
@@ -318,6 +330,34 @@ def files_cannot_be_written(bed):
     member.run("rm -r disk/filler witan-data/applied")
     bed.operator.witan("put", "/a", "3")
     member.process.send_signal(signal.SIGHUP)  # for a line in the log
+
+
+def rot_and_let_a_member_join(bed, writes, damaged):
+    """The new member needs the damaged file, and gets a new snapshot in its place."""
+    (first,) = bed.start(1)
+    etcd = bed.operator.etcd()
+    for _ in range(writes):
+        etcd.put(b"/a", os.urandom(1 << 20))
+    file = eventually(lambda: sorted((first.folder / "witan-data").glob(damaged)))[0]
+    with file.open("r+b") as rotten:
+        rotten.seek(500_000)
+        rotten.write(b"rot")
+    for member in bed.cluster.add_members("n2", "n3"):
+        member.serve()
+    bed.cluster.settles()
+    yield ("files_damaged",)
+    first.wipe()
+    first.serve()
+
+
+@scenario("files_damaged")
+def log_rots(bed):
+    yield from rot_and_let_a_member_join(bed, 1, "log/*.log")
+
+
+@scenario("files_damaged")
+def snapshot_rots(bed):
+    yield from rot_and_let_a_member_join(bed, 70, "snapshots/*.snap")
 
 
 @scenario("slow_disk", "metrics_missing")

@@ -16,6 +16,7 @@ Consensus::Consensus(ConsensusOptions options, raft::Initial initial, env::Loop&
       pace_(driver_, *this, options_.processor_time, rng.fork("pace")) {
   log_.on_write([this](Duration took) { pace_.on_write(took); });
   log_.on_durable([this](raft::Persist done) { on_durable(std::move(done)); });
+  log_.on_unreadable([this](const Error& error) { on_unreadable_file(error); });
   log_.on_failure([this](Error error) {
     driver_.feed(raft::StepDown{"the log cannot be written"});
     state_.post(&StatePort::fatal, std::move(error));
@@ -228,6 +229,16 @@ void Consensus::compact(raft::Index index) {
   if (const auto needed = snapshots_.needed_after(loop_.now())) index = std::min(index, *needed);
   driver_.feed(raft::Compact{index});
   log_.compact(index);
+}
+
+// The state in memory is whole, so a new snapshot lets other members catch up without the damaged file. The warning
+// lasts, because the log may keep its damage, and the disk may lose more.
+void Consensus::on_unreadable_file(const Error& error) {
+  const bool is_damage = (error.code == Code::Corrupt || error.code == Code::Io) && !log_.is_lost();
+  if (!is_damage || error.message == last_damage_) return;
+  last_damage_ = error.message;
+  damage_.raise("this member serves from its memory, but its next start may fail: {}", error.message);
+  state_.post(&StatePort::snapshot_soon);
 }
 
 // ---- Other members ------------------------------------------------------------------------------

@@ -29,6 +29,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -63,6 +64,7 @@
 #include "core/peer/peer.h"
 #include "core/raft/raft.h"
 #include "foundation/base/function.h"
+#include "foundation/base/lasting_warning.h"
 #include "foundation/base/log.h"
 #include "foundation/base/rng.h"
 #include "foundation/env/loop.h"
@@ -161,6 +163,8 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
   // ---- Called by the SnapshotPort
   // Reports that a received snapshot is durable.
   void snapshot_received(MemberId from, raft::Term term, raft::SnapshotMeta meta);
+  // A read of this member's log or snapshot has failed. Ignores errors that show no damage.
+  void on_unreadable_file(const Error& error);
 
   // peer::Handler
   void on_message(raft::Envelope envelope) override;
@@ -188,6 +192,8 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
   SnapshotPort& snapshots_;
   const Remote<StatePort> state_;
   Logger logger_;
+  LastingWarning damage_{logger_, "files_damaged"};
+  std::string last_damage_;  // the message, so that one place causes only one snapshot
 
   RaftDriver driver_;
   ClusterClock clock_;

@@ -86,13 +86,13 @@ void LogWriter::fail_with(Error error) {
 
 void LogWriter::read(raft::Index from, raft::Index to, size_t max_bytes,
                      Function<void(std::vector<raft::Entry>)> done) {
-  auto found = std::make_shared<std::vector<raft::Entry>>();
-  worker_.run(
-      [log = log_.get(), found, from, to, max_bytes] {
-        // If the entries were deleted, the result is empty, and raft then sends a snapshot.
-        if (auto entries = log->read(from, to, max_bytes)) *found = std::move(*entries);
-      },
-      [found, done = std::move(done)]() mutable { done(std::move(*found)); });
+  auto found = std::make_shared<Result<std::vector<raft::Entry>>>();
+  worker_.run([log = log_.get(), found, from, to, max_bytes] { *found = log->read(from, to, max_bytes); },
+              [this, found, done = std::move(done)]() mutable {
+                if (*found) return done(std::move(**found));
+                if (unreadable_) unreadable_(found->error());
+                done({});  // raft then sends a snapshot
+              });
 }
 
 void LogWriter::compact(raft::Index index) {

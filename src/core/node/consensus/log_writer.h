@@ -31,6 +31,8 @@ class LogWriter {
   void write(raft::Persist persist);
   void on_durable(Function<void(raft::Persist)> durable) { durable_ = std::move(durable); }
   void on_failure(Function<void(Error)> failed) { failed_ = std::move(failed); }
+  // `unreadable` gets the error of each read() that fails, also if the entries were only deleted.
+  void on_unreadable(Function<void(const Error&)> unreadable) { unreadable_ = std::move(unreadable); }
   void on_write(Function<void(Duration took)> written) { written_ = std::move(written); }
   // `slow` runs after each write that has taken `limit` or longer, before the callback of on_durable().
   void on_slow(Duration limit, Function<void(Instant begun, Instant ended)> slow) {
@@ -65,6 +67,7 @@ class LogWriter {
   env::Worker& worker_;
   Function<void(raft::Persist)> durable_;
   Function<void(Error)> failed_;
+  Function<void(const Error&)> unreadable_;
   Function<void(Duration)> written_;
   std::vector<raft::Persist> queued_;
   std::optional<Instant> busy_since_;

@@ -11,19 +11,23 @@ namespace witan::node {
 // A snapshot file that is being sent. It is read on the worker.
 class SnapshotTransfer::Source final : public peer::SnapshotSource {
  public:
-  Source(std::shared_ptr<wal::SnapshotChunks> chunks, env::Worker& worker)
-      : chunks_(std::move(chunks)), worker_(worker) {}
+  Source(SnapshotTransfer& owner, std::shared_ptr<wal::SnapshotChunks> chunks)
+      : owner_(owner), chunks_(std::move(chunks)) {}
   uint64_t size() const override { return chunks_->size(); }
   void read(size_t max_bytes, Function<void(Result<Blob>)> done) override {
     auto piece = std::make_shared<Result<Blob>>();
-    worker_.run([chunks = chunks_, piece, offset = offset_, max_bytes] { *piece = chunks->read(offset, max_bytes); },
-                [piece, done = std::move(done)]() mutable { done(std::move(*piece)); });
+    owner_.worker_.run(
+        [chunks = chunks_, piece, offset = offset_, max_bytes] { *piece = chunks->read(offset, max_bytes); },
+        [&owner = owner_, piece, done = std::move(done)]() mutable {
+          if (!*piece && !owner.stopped_) owner.consensus_->on_unreadable_file(piece->error());
+          done(std::move(*piece));
+        });
     offset_ += max_bytes;
   }
 
  private:
+  SnapshotTransfer& owner_;
   std::shared_ptr<wal::SnapshotChunks> chunks_;
-  env::Worker& worker_;
   uint64_t offset_ = 0;
 };
 
@@ -49,6 +53,7 @@ void SnapshotTransfer::send_newest(MemberId to, raft::Term term, Function<void(b
         if (stopped_) return;
         if (!opened->chunks) {
           logger_.error("cannot send a snapshot to member {:x}: {}", to.value, opened->chunks.error().message);
+          consensus_->on_unreadable_file(opened->chunks.error());
           return done(false);
         }
         send(to, term, std::move(*opened->chunks), std::move(done));
@@ -60,7 +65,7 @@ void SnapshotTransfer::send(MemberId to, raft::Term term, std::shared_ptr<wal::S
   const raft::SnapshotMeta meta = chunks->meta();
   logger_.info("sending the snapshot at entry {} to member {:x}, {} bytes", meta.index, to.value, chunks->size());
   const auto sending = sending_.emplace(meta.index, LogHold());
-  peers_->send_snapshot(to, term, meta, std::make_unique<Source>(std::move(chunks), worker_),
+  peers_->send_snapshot(to, term, meta, std::make_unique<Source>(*this, std::move(chunks)),
                         [this, sending, to, done = std::move(done)](bool delivered) mutable {
                           sending_.erase(sending);
                           if (!delivered) logger_.warn("the snapshot did not reach member {:x}", to.value);

@@ -19,6 +19,8 @@ class StatePort {
   virtual void committed(std::vector<raft::Entry> entries) = 0;
   // Replaces the state by a received snapshot. The entries after the snapshot follow.
   virtual void install(raft::SnapshotMeta meta) = 0;
+  // Writes a snapshot as soon as the state is newer than the last one.
+  virtual void snapshot_soon() = 0;
   virtual void on_raft_status(const raft::Status& raft_status) = 0;
   // `configuration` was appended to the log. It is committed when its entry is applied.
   virtual void on_configuration(const raft::Configuration& configuration) = 0;

@@ -34,7 +34,7 @@ StateMachine::StateMachine(StateMachineOptions options, std::unique_ptr<store::S
                .idle_scan = options_.idle_scan,
                .settings = options_.settings},
               loop, upkeep_actions(), logger),
-      snapshot_trigger_(options_.snapshot_entries, options_.snapshot_bytes) {
+      snapshot_trigger_(options_.snapshot_entries, options_.snapshot_bytes, options_.keep_entries) {
   snapshot_trigger_.reset(used_bytes(store_->usage()));
   reads_.applied(applied_);
   if (options_.observer != nullptr) options_.observer->replaced(applied_, *store_);
@@ -296,7 +296,7 @@ void StateMachine::tick() {
   if (stopped_ || halted_) return;
   replay_check_->record(*store_, applied_term_);
   backup_age_.observe(backup_readings());
-  stamp_lead_ = stamp_lead_.with(store_->largest_stamp(), loop_.wall());
+  stamp_lead_ = stamp_lead_.with(store_->largest_stamp(), options_.time.now(loop_));
   report_ready();
   level_raiser_.run();
   expire_requests();

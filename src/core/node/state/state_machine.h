@@ -116,6 +116,7 @@ class StateMachine final : public StatePort, public RequestPort {
   void install(raft::SnapshotMeta meta) override;
   void on_raft_status(const raft::Status& raft_status) override;
   void on_configuration(const raft::Configuration& configuration) override;
+  void snapshot_soon() override;
   void on_first_level(uint32_t level) override;
   void on_call(MemberId from, peer::Call call, peer::Responder respond) override;
   void fatal(Error error) override;
@@ -163,7 +164,7 @@ class StateMachine final : public StatePort, public RequestPort {
 
   // Snapshots, and the replacement of the state: state_machine_snapshots.cc.
   void maybe_snapshot();
-  void write_snapshot(const raft::SnapshotMeta& meta);
+  void write_snapshot(const raft::SnapshotMeta& meta, uint64_t kept);  // then cuts the log, except for `kept` entries
   void rebuild();
   void replace_state(std::unique_ptr<store::Store> store, raft::SnapshotMeta meta);
   // True while the state is about to be replaced. No entries are applied meanwhile.

@@ -9,37 +9,44 @@ namespace witan::node {
 
 // ---- Writing snapshots --------------------------------------------------------------------------
 
+void StateMachine::snapshot_soon() {
+  snapshot_trigger_.demand();
+  maybe_snapshot();
+}
+
 void StateMachine::maybe_snapshot() {
   if (stopped_ || replacing() || snapshots_.writing() || replay_check_->pending()) return;
   if (progress_.has_lost_directory) return;
-  if (!snapshot_trigger_.due(snapshots_.newest_bytes(), store_->settings().memory_quota_bytes)) return;
+  const int64_t quota = store_->settings().memory_quota_bytes;
+  if (!snapshot_trigger_.due(snapshots_.newest_bytes(), quota)) return;
   const raft::SnapshotMeta meta{
       .index = applied_, .term = applied_term_, .configuration = members_.applied(), .terms = applied_terms_};
+  const uint64_t kept = snapshot_trigger_.kept_entries(snapshots_.newest_bytes(), quota);
   snapshot_trigger_.reset(used_bytes(store_->usage()));
   if (planted(Bug::NonIdempotentReplay)) {
     // The bug: the snapshot gets the present index, but the content of the time when the log is durable.
-    return consensus_->post(&ConsensusPort::when_durable, applied_, [this, meta] {
+    return consensus_->post(&ConsensusPort::when_durable, applied_, [this, meta, kept] {
       if (stopped_ || replacing() || snapshots_.writing()) return;
-      write_snapshot(meta);
+      write_snapshot(meta, kept);
       snapshots_.durable(meta.index);
     });
   }
-  write_snapshot(meta);
+  write_snapshot(meta, kept);
   consensus_->post(&ConsensusPort::when_durable, applied_, [this, index = applied_] {
     snapshots_.durable(index);
     if (planted(Bug::LogCutBeforeSnapshotDurable)) consensus_->post(&ConsensusPort::compact, index);
   });
 }
 
-void StateMachine::write_snapshot(const raft::SnapshotMeta& meta) {
-  snapshots_.write(*store_, meta, [this, index = meta.index](Result<uint64_t> bytes) {
+void StateMachine::write_snapshot(const raft::SnapshotMeta& meta, uint64_t kept) {
+  snapshots_.write(*store_, meta, [this, index = meta.index, kept](Result<uint64_t> bytes) {
     if (!bytes) {
       // The lost directory would be the cause, and the end of the member would destroy a copy of the data (core G5).
       return consensus_->post(&ConsensusPort::unless_directory_is_lost,
                               Task([this, error = std::move(bytes.error())]() mutable { fatal(std::move(error)); }));
     }
     // Core D3: only now may the log be cut. Recent entries stay for members that are slightly behind.
-    const uint64_t keep_from = index.value > options_.keep_entries ? index.value - options_.keep_entries : 0;
+    const uint64_t keep_from = index.value > kept ? index.value - kept : 0;
     if (keep_from > 0) log_reader_.compact(*store_, raft::Index(keep_from));
   });
 }

@@ -169,6 +169,15 @@ TEST(SnapshotTrigger, DefaultSizeFollowsTheLastSnapshotUpToAQuarterOfTheQuota) {
   EXPECT_TRUE(trigger.due(200 * kMiB, static_cast<int64_t>(400 * kMiB)));
 }
 
+TEST(SnapshotTrigger, KeptEntriesTakeNoMoreThanThoseBetweenTwoSnapshots) {
+  SnapshotTrigger trigger(1'000'000, 0, 5000);
+  for (int i = 0; i < 6000; ++i) trigger.applied(100);
+  EXPECT_EQ(trigger.kept_entries(0, 0), 5000U);
+  for (int i = 0; i < 1000; ++i) trigger.applied(kMiB);
+  EXPECT_EQ(trigger.kept_entries(0, 0), 63U);
+  EXPECT_EQ(trigger.kept_entries(200 * kMiB, static_cast<int64_t>(400 * kMiB)), 99U);
+}
+
 TEST(SnapshotTrigger, AStateThatCompressesWellIsNotWrittenAfterEveryShortLog) {
   SnapshotTrigger trigger(1000, 0);
   trigger.reset(int64_t{600} << 20);
