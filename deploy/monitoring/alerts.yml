@@ -234,7 +234,7 @@ groups:
       - alert: WitanMemberWarns
         expr: >-
           witan_condition{job=~"witan.*",
-          condition=~"memory_limit|timestamps_ahead|log_lost|audit_log_lost|replay_unchecked|port_closed|certificates_not_reloaded|definitions_not_loaded|watch_fails|members_file_unreadable|removal_waits|key_server_fails|mesh_authority_outdated|secondary_is_open|settings_not_stored|root_password_reset"}
+          condition=~"memory_limit|timestamps_ahead|log_lost|audit_log_lost|replay_unchecked|files_damaged|port_closed|certificates_not_reloaded|definitions_not_loaded|watch_fails|members_file_unreadable|removal_waits|key_server_fails|mesh_authority_outdated|secondary_is_open|settings_not_stored|root_password_reset"}
           == 1
         for: 15m
         labels: {severity: warning}
