@@ -80,7 +80,7 @@ TEST(StatusTest, ExitCodesTellADegradedClusterFromOneThatDoesNotServe) {
   EXPECT_THAT(json_of(cluster), HasSubstr(R"("healthy":false,"serving":false)"));
 
   cluster = three();
-  cluster.members[0].errors = {"memberID:1 alarm:NOSPACE"};
+  cluster.members[1].errors = {"memberID:1 alarm:NOSPACE"};
   EXPECT_EQ(verdict_of(cluster), Verdict::NotServing) << "writes are refused";
   EXPECT_EQ(verdict_of(ClusterStatus()), Verdict::NotServing);
 }

@@ -28,10 +28,10 @@ std::optional<tasks::Zone> find_simulated_zone(const std::string& /*name*/) {
 // One worker with its handlers, from its start to its end or crash.
 class SimulatedTaskWorker {
  public:
-  SimulatedTaskWorker(client::Session& session, RecordedTasks& recorded, tasks::WorkerOptions options, const bool& calm,
-                      Rng rng)
+  SimulatedTaskWorker(client::Session& session, RecordedTasks& recorded, const tasks::WorkerOptions& options,
+                      const bool& calm, Rng rng)
       : api_(session.api()), recorded_(recorded), calm_(calm), rng_(rng),
-        worker_(session, recorded.keys, std::move(options), handlers()) {}
+        worker_(session, recorded.keys, options, handlers()) {}
 
   void stop() { worker_.stop(); }
   bool has_ended() const { return ended_; }
