@@ -2,7 +2,6 @@
 
 import json
 import pathlib
-import shutil
 import statistics
 import subprocess
 import sys
@@ -13,7 +12,6 @@ from _deployed_clusters import Cluster, Witan
 
 import harness
 from clusters import machines
-from foreign import conda_forge
 
 Figures = dict[str, float]
 
@@ -22,14 +20,10 @@ LOOPS = ("state", "consensus", "api-0")
 COUNTED_BYTES = "etcd_mvcc_db_total_size_in_bytes"  # data and history
 
 
-def go() -> str:
-    return shutil.which("go") or str(conda_forge.installed("go-nocgo", "1.26") / "bin/go")
-
-
 def build() -> pathlib.Path:
     program = pathlib.Path(harness.REPOSITORY, "build", "deployed_load")
     _servers.progress("building the loads")
-    subprocess.run([go(), "build", "-o", program], cwd=pathlib.Path(__file__).with_name("deployed"), check=True)
+    subprocess.run(["go", "build", "-o", program], cwd=pathlib.Path(__file__).with_name("deployed"), check=True)
     return program
 
 
@@ -38,9 +32,9 @@ def built_etcd() -> pathlib.Path:
     if not (folder / "etcd").exists():
         print(f"building etcd {ETCD_RELEASE}", file=sys.stderr)
         folder.mkdir(exist_ok=True)
-        (folder / "go.mod").write_text("module newest\n")
+        (folder / "go.mod").write_text("module newest\n\ngo 1.27\n")
         for words in (["get", f"{module}@v{ETCD_RELEASE}"], ["build", "-o", "etcd", module]):
-            subprocess.run([go(), *words], cwd=folder, check=True)
+            subprocess.run(["go", *words], cwd=folder, check=True)
     return folder / "etcd"
 
 

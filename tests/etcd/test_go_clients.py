@@ -7,17 +7,14 @@ import subprocess
 
 import pytest
 
-from foreign import conda_forge
-
 pytestmark = [pytest.mark.accept, pytest.mark.etcd]
 
 
 @pytest.mark.parametrize("version", ["v3.5.0", "latest"])
 def test_go_client_gets_equal_results_with_each_form_of_endpoint(make_cluster, tmp_path, version):
-    go = shutil.which("go") or conda_forge.installed("go-nocgo", "1.26") / "bin/go"
     shutil.copy(pathlib.Path(__file__).with_name("tour.go"), tmp_path)
     for words in ("mod init tour", f"get go.etcd.io/etcd/client/v3@{version}", "build -mod=mod"):
-        subprocess.run([go, *words.split()], cwd=tmp_path, env=os.environ | {"CGO_ENABLED": "0"}, check=True)
+        subprocess.run(["go", *words.split()], cwd=tmp_path, env=os.environ | {"CGO_ENABLED": "0"}, check=True)
     outputs = []
     for kind in ("etcd", "witan"):
         (server,) = make_cluster(kind=kind)
