@@ -32,7 +32,7 @@ import zookeeper_server
 
 SOURCES = pathlib.Path(__file__).resolve().parent / "helix"
 BUILD = SOURCES.parent.parent / "build" / "helix"
-COPY_JARS = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies"
+COPY_JARS = ("validate", "dependency:copy-dependencies")
 JAVA_OPTIONS = ("-Xms2g", "-Xmx2g", "-XX:+UseParallelGC", f"-Dlog4j.configurationFile={SOURCES / 'log4j2.properties'}")
 PARTS = ("helix", "witan", "weights", "planner")
 WITAN = "Witan"
@@ -124,9 +124,9 @@ def helix_class_path() -> str:
         _servers.progress("fetching Helix")
         shutil.rmtree(jars, ignore_errors=True)
         output_of("mvn", "--batch-mode", "--quiet", "--file", pom, f"-Dmaven.repo.local={BUILD / 'repository'}",
-                  f"-DoutputDirectory={jars}", COPY_JARS)
+                  f"-DoutputDirectory={jars}", *COPY_JARS)
         shutil.copy(pom, fetched)
-    output_of("javac", "-proc:none", "-cp", jars / "*", "-d", classes, SOURCES / "HelixLoad.java")
+    output_of("javac", "--release=25", "-proc:none", "-cp", jars / "*", "-d", classes, SOURCES / "HelixLoad.java")
     return f"{classes}:{jars / '*'}"
 
 
@@ -147,7 +147,7 @@ def rounds_of(load: _placement.Driver, variants: list[str], shape: Shape, count:
 
 @contextlib.contextmanager
 def helix_driver(shape: Shape, folder: pathlib.Path) -> Iterator[_placement.Driver]:
-    java = (zookeeper_server.JAVA, *JAVA_OPTIONS, "-cp", helix_class_path(), "HelixLoad")
+    java = ("java", *JAVA_OPTIONS, "-cp", helix_class_path(), "HelixLoad")
     settings = zookeeper_server.Options(heap_mb=1024, durable=True)
     with zookeeper_server.Cluster("zookeeper", 1, tempfile.mkdtemp(dir=folder), settings) as cluster, \
             _placement.driver((*java, cluster.hosts), shape, folder / "helix.log") as load:

@@ -12,8 +12,7 @@ import pytest
 import consul_server
 import harness
 import library_package
-import zookeeper_server
-from foreign.curator_programs import JARS, JAVAC, QUICK_START, QUICK_TOOL
+from foreign.curator_programs import JARS, JAVA, JAVAC, QUICK_START, QUICK_TOOL
 from library_package import PROGRAMS, TESTS, run
 from waiting import eventually
 
@@ -66,7 +65,7 @@ def by_curator(case):
     jars = ":".join(map(str, JARS))
     run(JAVAC, *QUICK_TOOL, "-proc:none", "-d", case.directory, "-cp", jars,
         TESTS / "zookeeper/curator/Register.java")
-    return running(zookeeper_server.JAVA, *QUICK_START, "-cp", f"{case.directory}:{jars}", "Register",
+    return running(JAVA, *QUICK_START, "-cp", f"{case.directory}:{jars}", "Register",
                    case.server.zookeeper_listen, case.name, case.port)
 
 

@@ -1,7 +1,5 @@
 """The job of jetcd, the Java client of etcd: a worker with a lock and a watch."""
 
-import shutil
-
 from connected_program import Program
 from foreign import maven
 from programs_of_zookeeper import HERE, JAVA
@@ -20,9 +18,9 @@ class Jetcd(Program):
     session_s = 30
 
     def install(self):
-        sources = shutil.copytree(HERE / "jetcd", self.folder / "sources")
-        (sources / "Page.java").write_text(PAGE.format(lines=self.settings[0]))
-        self.classes = maven.compiled(sources, self.folder / "classes")
+        page = self.folder / "Page.java"
+        page.write_text(PAGE.format(lines=self.settings[0]))
+        self.classes = maven.compiled(HERE / "jetcd", self.folder / "classes", page)
 
     def start(self):
         self.spawn("worker", f"{JAVA} -cp '{self.classes}' Worker")

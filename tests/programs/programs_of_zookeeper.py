@@ -9,7 +9,7 @@ from foreign import maven
 from foreign.curator_programs import QUICK_START
 
 HERE = pathlib.Path(__file__).parent
-JAVA = f"/usr/bin/java {' '.join(QUICK_START)} -Xmx400m -Dorg.slf4j.simpleLogger.showDateTime=true"
+JAVA = f"java {' '.join(QUICK_START)} -Xmx400m -Dorg.slf4j.simpleLogger.showDateTime=true"
 
 
 class Kafka(Program):

@@ -12,7 +12,7 @@ import pytest
 
 import harness
 import zookeeper_server
-from foreign.curator_programs import JARS, JAVAC, QUICK_START, QUICK_TOOL
+from foreign.curator_programs import JARS, JAVA, JAVAC, QUICK_START, QUICK_TOOL
 
 SOURCES = sorted((harness.REPOSITORY / "tests/zookeeper/curator").glob("*.java"))
 HOLD_S = 12
@@ -32,7 +32,7 @@ def program(tmp_path_factory):
         [str(JAVAC), *QUICK_TOOL, "-proc:none", "-Xlint:all,-try,-path,-classfile", "-Werror", "-d", str(classes),
          "-cp", jars, *map(str, SOURCES)], capture_output=True, text=True, timeout=120)
     assert compiled.returncode == 0, compiled.stdout + compiled.stderr
-    return [zookeeper_server.JAVA, *QUICK_START, "-Xmx256m", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
+    return [JAVA, *QUICK_START, "-Xmx256m", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
             "-cp", f"{classes}:{jars}", "CuratorChecks"]
 
 

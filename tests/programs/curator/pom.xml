@@ -1,24 +1,39 @@
 <!-- The libraries of Shop.java. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>witan</groupId>
+  <parent>
+    <groupId>witan</groupId>
+    <artifactId>parent</artifactId>
+    <version>1</version>
+    <relativePath>../../support/foreign</relativePath>
+  </parent>
   <artifactId>curator-program</artifactId>
-  <version>1</version>
   <dependencies>
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>2.0.17</version>
+      <version>2.0.20</version>
     </dependency>
     <dependency>
       <groupId>org.apache.zookeeper</groupId>
       <artifactId>zookeeper</artifactId>
-      <version>3.9.6</version>
+      <version>3.10.0</version>
     </dependency>
     <dependency>
       <groupId>org.apache.curator</groupId>
       <artifactId>curator-recipes</artifactId>
       <version>5.9.0</version>
+    </dependency>
+    <!-- ZooKeeper's client needs Netty for TLS, and declares Netty as optional. -->
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-handler</artifactId>
+      <version>4.2.22.Final</version>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-transport-classes-epoll</artifactId>
+      <version>4.2.22.Final</version>
     </dependency>
   </dependencies>
 </project>
