@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 set(WITAN_PARENT_VERSION "${CMAKE_PROJECT_VERSION}") # for cmake/subproject.cmake
 
 project(witan VERSION 0.6.0 LANGUAGES CXX)

@@ -10,6 +10,7 @@ import random
 import re
 import shutil
 import subprocess
+import sys
 import uuid
 from collections.abc import Sequence
 from typing import Any
@@ -21,7 +22,6 @@ from _lasting_goals import KINDS
 
 import built_once
 import consul_server
-import zookeeper_server
 from clusters import lasting_faults, recommended
 from foreign import curator_programs, real_consul, zoo_cfg
 from waiting import eventually
@@ -50,14 +50,14 @@ def curator_classes() -> str:
 
 def curator(machine: Any, servers: str, properties: Sequence[str]) -> Program:
     kind = KINDS["curator"]
-    return Program(machine, [zookeeper_server.JAVA, *curator_programs.QUICK_START, "-Xmx200m", "-cp", curator_classes(),
+    return Program(machine, [curator_programs.JAVA, *curator_programs.QUICK_START, "-Xmx200m", "-cp", curator_classes(),
                              "-Dorg.slf4j.simpleLogger.showDateTime=true", *(f"-D{line}" for line in properties),
                              "CuratorHolders", servers, kind.session_s * 1000, round(kind.interval_s * 1000)])
 
 
 def kazoo(machine: Any, servers: str, **security: object) -> Program:
     options = {"hosts": servers, "timeout": KINDS["kazoo"].session_s, "use_ssl": True} | security
-    return Program(machine, ["/usr/bin/python3", SOURCES / "kazoo_holders.py", KINDS["kazoo"].interval_s,
+    return Program(machine, [sys.executable, SOURCES / "kazoo_holders.py", KINDS["kazoo"].interval_s,
                              json.dumps(options)])
 
 

@@ -46,7 +46,7 @@ class Event(NamedTuple):
 
 
 class Driver:
-    def __init__(self, process: "subprocess.Popen[str]", log: pathlib.Path) -> None:
+    def __init__(self, process: subprocess.Popen[str], log: pathlib.Path) -> None:
         self._process = process
         self._log = log
 

@@ -18,7 +18,7 @@ from typing import Any
 
 import _h2load
 import _servers
-import grpc  # type: ignore[import-not-found]
+import grpc  # type: ignore[import-untyped]
 
 import client
 import h2raw

@@ -44,7 +44,7 @@ FLOODS = {
 
 
 @contextlib.contextmanager
-def load(*words: object) -> Iterator["subprocess.Popen[str]"]:
+def load(*words: object) -> Iterator[subprocess.Popen[str]]:
     program = harness.witan_binary().parent / "bench" / "crowd_load"
     with subprocess.Popen([program, *map(str, words)], stdout=subprocess.PIPE, text=True) as process:
         try:
@@ -53,7 +53,7 @@ def load(*words: object) -> Iterator["subprocess.Popen[str]"]:
             process.kill()
 
 
-def result_of(process: "subprocess.Popen[str]") -> list[float]:
+def result_of(process: subprocess.Popen[str]) -> list[float]:
     output = process.communicate()[0]
     if process.returncode != 0:
         raise RuntimeError("crowd_load has failed")
@@ -79,6 +79,7 @@ def leader_and_follower(cluster: harness.Cluster) -> list[harness.Server]:
 def renewed_leases(cluster: harness.Cluster, count: int) -> Iterator[None]:
     """Continues with fewer leases if the servers cannot grant them all in time. A refusal ends the client."""
     with load("leases", count, *(member.client_port.number for member in cluster.servers)) as process:
+        assert process.stdout is not None
         select.select([process.stdout], [], [], GRANT_WITHIN_S)
         yield
 

@@ -62,7 +62,8 @@ def zookeeper_writer(server: Any) -> Iterator[Writer]:
     session = kazoo.client.KazooClient(server.zookeeper_endpoint, timeout=30, connection_retry=retry)
     session.start(LONGEST_PAUSE_S)  # a restarted follower may still wait for its leader
     session.ensure_path("/k")
-    yield lambda acknowledged: session.set_async("/k", b"").rawlink(lambda call: call.successful() and acknowledged())
+    yield lambda acknowledged: session.set_async("/k", b"").rawlink(
+        lambda call: acknowledged() if call.successful() else None)
     session.stop()
 
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Compares the Python package with kazoo on ZooKeeper and with Celery on Redis, and follows its memory."""
 
 import argparse

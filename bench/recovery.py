@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Measures the lag and the cost of `witan archive`, and the time and the memory of a large `witan undo`."""
 
 import argparse

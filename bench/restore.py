@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Measures a restore of many small files from a distant bucket. WITAN_BIN names another program to measure."""
 
 import argparse

@@ -43,6 +43,7 @@ set(WITAN_WARNINGS
     -Wall -Wextra -Wpedantic
     -Wshadow -Wconversion -Wno-sign-conversion
     -Wcast-align -Wcast-qual -Wformat=2 -Wimplicit-fallthrough -Wnon-virtual-dtor -Woverloaded-virtual -Wextra-semi
+    -Wno-cpp # Debian's Abseil includes <ciso646>, which has a #warning
     -Wno-missing-field-initializers) # designated initialisers name only the fields that differ from the defaults
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # False positives of g++ 12.2 at -O2 inside std::string, std::variant and std::expected (GCC PR 105651, 105562).

@@ -60,8 +60,8 @@ function(witan_precompile NAME)
 endfunction()
 
 witan_precompile(witan_precompiled)
-# Code with -O0 cannot use optimised headers, and g++ 14 also rejects headers of -O2 at -O1.
-if(DEFINED WITAN_COLD_FLAGS AND (WITAN_SANITIZE OR CMAKE_CXX_COMPILER_ID STREQUAL "GNU"))
+# Both compilers reject headers of another level of optimisation.
+if(DEFINED WITAN_COLD_FLAGS)
   witan_precompile(witan_precompiled_cold FLAGS ${WITAN_COLD_FLAGS})
 endif()
 if(WITAN_TESTS)

@@ -1,8 +1,12 @@
 # An image in which `etcd` is Witan (docs/move/from-etcd.md). In the root of the checkout:
 #   docker build -f deploy/Dockerfile -t witan .
 FROM debian:12 AS build
+COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates
 WORKDIR /src
 COPY . .
+RUN tools/toolchain.sh /toolchain
+ENV PATH=/toolchain/bin:$PATH
 RUN ./dev package --version 1 --debian-only
 
 FROM debian:12-slim

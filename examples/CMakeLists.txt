@@ -1,7 +1,7 @@
 # Programs that use the installed client library:
 #   ./dev install ~/witan
 #   cmake -S examples -B build/examples -G Ninja -DCMAKE_PREFIX_PATH=$HOME/witan && cmake --build build/examples
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(witan_examples CXX)
 find_package(witan 0.1 REQUIRED)
 

@@ -1,18 +1,19 @@
 # The compiled files of the wheel: the module witan._native, the client library and the server. pip runs this project.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(witan_python LANGUAGES CXX)
 
 get_filename_component(root "${CMAKE_SOURCE_DIR}" DIRECTORY)
 set(WITAN_BUILT "" CACHE PATH "A finished build of the server and the library; empty: they are built, too")
 
-find_package(Python 3.11 REQUIRED COMPONENTS Interpreter Development.Module OPTIONAL_COMPONENTS ${SKBUILD_SABI_COMPONENT})
+find_package(Python 3.15 REQUIRED COMPONENTS Interpreter Development.Module OPTIONAL_COMPONENTS ${SKBUILD_SABI_COMPONENT})
 find_package(nanobind CONFIG REQUIRED)
 
-set(CMAKE_CXX_STANDARD 20)
-# nanobind uses the stable ABI from Python 3.12 on.
+set(CMAKE_CXX_STANDARD 23)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 nanobind_add_module(_native STABLE_ABI NB_SUPPRESS_WARNINGS
   native/configuration.cc native/coordination.cc native/keys.cc native/mailbox.cc native/messages.cc native/module.cc
-  native/notices.cc native/placement.cc native/registry.cc native/scalars.cc native/tasks.cc native/threads.cc)
+  native/notices.cc native/placement.cc native/registry.cc native/scalars.cc native/tasks.cc native/threads.cc
+  "${root}/src/foundation/base/runtime_additions.cc")
 target_include_directories(_native PRIVATE "${root}/include" "${root}")
 target_compile_options(_native PRIVATE -Wall -Wextra)
 set_target_properties(_native PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 6 INSTALL_RPATH "$ORIGIN")

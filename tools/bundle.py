@@ -8,7 +8,7 @@ from pathlib import Path
 import components
 import portable_build
 import python_package
-from project import ROOT, Failed, output_of, say
+from project import Failed, output_of, say
 from wheel_licenses import CONSOLE_LIBRARIES
 
 OLDEST_GLIBC = (2, 34)
@@ -19,7 +19,6 @@ CONDA_PACKAGES = (
 # OpenSSL reads its settings and trusted authorities from PREFIX/ssl, and conda writes that path into the library.
 # With this prefix it is Debian's /usr/lib/ssl. The real prefix may be a folder of any user on the next machine.
 PREFIX_AT_RUN_TIME = "/usr/lib"
-CONDA_PLATFORMS = {"amd64": "linux-64", "arm64": "linux-aarch64"}
 # The program loads this when it needs it, so no file names it as a dependency.
 LOADED_LATER = "libcurl.so.4"
 HEADER_LIBRARIES = ("libboost1.81-dev", "libcli11-dev", "libspdlog-dev")
@@ -34,9 +33,7 @@ def conda_runtime(architecture: str) -> Path:
     prefix = portable_build.folder_of(architecture, "runtime")
     say(f"installing the C++ runtime and OpenSSL for {architecture} in {prefix}")
     shutil.rmtree(prefix, ignore_errors=True)
-    output_of("micromamba", "create", "--yes", "--quiet", "--root-prefix", ROOT / "build/micromamba", "--prefix",
-              prefix, "--relocate-prefix", PREFIX_AT_RUN_TIME, "--platform", CONDA_PLATFORMS[architecture],
-              "--override-channels", "--channel", "conda-forge", *CONDA_PACKAGES)
+    portable_build.install_from_conda(architecture, prefix, "--relocate-prefix", PREFIX_AT_RUN_TIME, *CONDA_PACKAGES)
     return prefix
 
 
@@ -77,7 +74,7 @@ class Bundle:
                 self.glibc.add(source)
             elif not (libraries / name).exists():
                 self.used.add(owner)
-                output_of("llvm-strip-19", "--strip-unneeded", source, "-o", libraries / name)
+                output_of("llvm-strip-22", "--strip-unneeded", source, "-o", libraries / name)
                 wanted += self._make_portable(libraries / name, libraries)
 
     def _find(self, name: str) -> tuple[Path, components.Component]:

@@ -19,6 +19,7 @@ import sim
 import stages
 import tidy
 from project import ROOT, Failed, say
+from virtual_environments import python_of_tests
 
 USAGE = """\
 examples:
@@ -27,7 +28,7 @@ examples:
   ./dev cluster 3                 three members on this machine, until Ctrl-C
   ./dev demo                      an application on three members, whose leaders are killed
   ./dev install ~/witan           the server, the command line, completions and the C++ client library
-  ./dev package                   Debian packages, an archive, an image and the Python wheels, in build/packages
+  ./dev package                   Debian packages, an archive, an image and the Python wheel, in build/packages
   ./dev docs                      the manual as a site with search, in build/manual
   ./dev test                      all tests that must pass before a commit
   ./dev test raft                 the unit tests of the module raft
@@ -87,7 +88,7 @@ def build(options):
 def fmt(options):
     files = lint.sources(".cc", ".h")
     mode = ["--dry-run", "--Werror"] if options.check else ["-i"]
-    if files and subprocess.run(["clang-format-19", *mode, *files], cwd=ROOT).returncode != 0:
+    if files and subprocess.run(["clang-format-22", *mode, *files], cwd=ROOT).returncode != 0:
         raise Failed("not formatted; run ./dev fmt" if options.check else "clang-format failed")
     if not shutil.which("micromamba"):
         return project.say("web/ was left out, because its formatter needs micromamba")
@@ -105,7 +106,7 @@ def bench(options, extra):
     script = ROOT / "bench" / f"{options.name}.py"
     if script.exists():
         project.build("release", "witan", *BENCH_PROGRAMS.get(options.name, ()))
-        command = ["/usr/bin/python3", str(script), *extra]
+        command = [python_of_tests(), str(script), *extra]
     else:
         project.build("release", options.name)
         command = [str(project.build_dir("release") / "bench" / options.name), *extra]

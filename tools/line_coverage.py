@@ -43,10 +43,10 @@ def parse_lcov(text: str) -> Counts:
 def take_counts(name: str, programs: Iterable[Path]) -> Counts:
     """Reads and removes the profiles. Each program is read alone, because an inline function differs between them."""
     merged = BUILD / f"{name}.profdata"
-    output_of("llvm-profdata-19", "merge", "-sparse", "--failure-mode=all", "-o", merged, *PROFILES.iterdir())
+    output_of("llvm-profdata-22", "merge", "-sparse", "--failure-mode=all", "-o", merged, *PROFILES.iterdir())
     clear_profiles()
     counts: Counts = {}
-    export = ("llvm-cov-19", "export", "-format=lcov", "-skip-functions", "-skip-branches", f"-instr-profile={merged}")
+    export = ("llvm-cov-22", "export", "-format=lcov", "-skip-functions", "-skip-branches", f"-instr-profile={merged}")
     with ThreadPoolExecutor(int(project.JOBS)) as pool:
         for text in pool.map(lambda program: output_of(*export, "-ignore-filename-regex=^/usr/", program), programs):
             counts |= {line: has_run or counts.get(line, False) for line, has_run in parse_lcov(text).items()}

@@ -213,7 +213,7 @@ def run(paths: Sequence[str] = (), analysis: Sequence[str] = SHALLOW_ANALYSIS, *
         print(f"{EXEMPT}: there is no {name}; write the new path if the file has moved, or remove the line")
     results = {"exemptions": not missing}
     if cpp := sources(".cc", ".h", under=paths):
-        results["format"] = passes(["clang-format-19", "--dry-run", "--Werror", *cpp])
+        results["format"] = passes(["clang-format-22", "--dry-run", "--Werror", *cpp])
     if python := [name for name in sources(".py", ".pyi", under=paths) if name not in exempt]:
         results["ruff"] = passes([python_tool("ruff"), "check", *python])
     if typed := [name for name in python if not is_test(name)]:

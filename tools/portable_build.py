@@ -10,12 +10,15 @@ from pathlib import Path
 import debian_root
 import project
 from project import ROOT, output_of, say
+from virtual_environments import python_of_tests
 
 MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}
 # Besides the libraries of `./dev run`: the runtime, the libraries of the unit tests, and the data of the image.
 FURTHER_PACKAGES = ("libstdc++-12-dev", "libgmock-dev", "libbenchmark-dev", "ca-certificates", "tzdata")
 TRAINING = ROOT / "bench" / "_training.py"
 DEPLOYED_TRAINING = ROOT / "bench" / "_training_deployed.py"
+GCC_VERSION = "16.2"
+CONDA_PLATFORMS = {"amd64": "linux-64", "arm64": "linux-aarch64"}
 FLAGS = "-fno-plt"  # saves a jump in each call of a library
 
 
@@ -33,21 +36,40 @@ def update_system(architecture: str) -> None:
             shutil.rmtree(folder_of(architecture, part), ignore_errors=True)
 
 
+def install_from_conda(architecture: str, prefix: Path, *arguments: str) -> None:
+    """`arguments` are packages of conda-forge, and further flags of micromamba."""
+    output_of("micromamba", "create", "--yes", "--quiet", "--root-prefix", ROOT / "build/micromamba", "--prefix",
+              prefix, "--platform", CONDA_PLATFORMS[architecture], "--override-channels", "--channel", "conda-forge",
+              *arguments)
+
+
+def standard_headers(architecture: str) -> str:
+    """Returns the flags that select the C++ headers of GCC_VERSION for the architecture.
+
+    The linker still takes Debian 12's runtime, so it refuses code that would need a later one.
+    """
+    prefix = folder_of(architecture, f"gcc-{GCC_VERSION}")
+    if not prefix.exists():
+        install_from_conda(architecture, prefix, f"libstdcxx-devel_{CONDA_PLATFORMS[architecture]}={GCC_VERSION}")
+    (configuration,) = prefix.glob("lib/gcc/*/*/include/c++/*/bits/c++config.h")
+    of_processor = configuration.parents[1]
+    return f"-stdlib++-isystem{of_processor.parent} -stdlib++-isystem{of_processor}"
+
+
 def compile_in(architecture: str, part: str, flags: str, *targets: str) -> Path:
     folder = folder_of(architecture, part)
     output_of("cmake", "-G", "Ninja", "-B", folder, "--toolchain", ROOT / "cmake/portable.cmake",
               f"-DCMAKE_SYSROOT={folder_of(architecture, 'system')}", f"-DWITAN_MACHINE={MACHINES[architecture]}",
-              f"-DCMAKE_CXX_FLAGS={FLAGS} {flags}")
+              f"-DCMAKE_CXX_FLAGS={FLAGS} {standard_headers(architecture)} {flags}")
     project.build(f"portable/{architecture}/{part}", *targets, tests=False)
     return folder
 
 
 def possible_trainings() -> list[Path]:
     """The machines of the recommended cluster are network namespaces, so its training needs root."""
-    has_kazoo = project.passes(["/usr/bin/python3", "-c", "import kazoo"])
-    if os.geteuid() == 0 and has_kazoo and shutil.which("ip") and shutil.which("dnsmasq"):
+    if os.geteuid() == 0 and shutil.which("ip") and shutil.which("dnsmasq"):
         return [TRAINING, DEPLOYED_TRAINING]
-    say("the optimiser is trained without TLS and access control, which need root, ip, dnsmasq and kazoo")
+    say("the optimiser is trained without TLS and access control, which need root, ip and dnsmasq")
     return [TRAINING]
 
 
@@ -71,9 +93,9 @@ def trained_profile() -> Path:
     with tempfile.TemporaryDirectory(dir=folder) as counts:
         variables = (f"WITAN_BIN={folder / 'witan'}", f"LLVM_PROFILE_FILE={counts}/%p.profraw")
         for training in trainings:
-            output_of("env", *variables, "/usr/bin/python3", "-B", training)
+            output_of("env", *variables, python_of_tests(), "-B", training)
         # --sparse leaves out the functions that never ran. The compiler would make these small and slow.
-        output_of("llvm-profdata-19", "merge", "--sparse", "-o", f"{counts}/all", *Path(counts).glob("*.profraw"))
+        output_of("llvm-profdata-22", "merge", "--sparse", "-o", f"{counts}/all", *Path(counts).glob("*.profraw"))
         for outdated in folder.glob("*.profdata"):
             outdated.unlink()
         return Path(counts, "all").rename(profile)

@@ -5,6 +5,7 @@ import platform
 import shutil
 import subprocess
 import sys
+import sysconfig
 from pathlib import Path
 
 import project
@@ -15,16 +16,10 @@ from project import ROOT, Failed, passes, say
 PYTHON = f"python{sys.version_info.major}.{sys.version_info.minor}"
 BUILD = ROOT / "build" / "python"
 SITE = BUILD / "site"  # the installed package, for PYTHONPATH
-STABLE_ABI = "3.12"  # the wheel of this Python also serves all later ones
 
 
-def tools(*, stable_abi: bool = False) -> Path:
-    folder, python = (BUILD / STABLE_ABI, stable_abi_python()) if stable_abi else (BUILD, sys.executable)
-    return virtual_environments.with_packages(folder / "tools", ROOT / "tools" / "wheel_requirements.txt", python)
-
-
-def stable_abi_python() -> Path:
-    return virtual_environments.from_conda_forge(BUILD / STABLE_ABI / "conda", "python", STABLE_ABI)
+def tools() -> Path:
+    return virtual_environments.with_packages(BUILD / "tools", ROOT / "tools" / "wheel_requirements.txt")
 
 
 def site_of_tools() -> Path:
@@ -34,7 +29,8 @@ def site_of_tools() -> Path:
 def compile_command(source: Path) -> dict[str, str]:
     """An entry of compile_commands.json, for clang-tidy."""
     nanobind = site_of_tools() / "nanobind/include"
-    command = f"clang++-19 -std=c++20 -I{ROOT} -isystem /usr/include/{PYTHON} -isystem {nanobind} -xc++ -c {source}"
+    python = sysconfig.get_path("include")
+    command = f"clang++-22 -std=c++23 -I{ROOT} -isystem {python} -isystem {nanobind} -xc++ -c {source}"
     return {"directory": str(ROOT), "file": str(source), "command": command}
 
 
@@ -43,13 +39,13 @@ def release_build() -> Path:
     return Path(project.build_dir("release"))
 
 
-def plain_wheel(built: Path, *, stable_abi: bool = False, sanitizer: str = "") -> Path:
+def plain_wheel(built: Path, *, sanitizer: str = "") -> Path:
     """Returns a wheel with the programs of the folder `built`, which needs the libraries of this system."""
     say("building the Python package")
-    build = BUILD / (STABLE_ABI if stable_abi else sanitizer)
-    folder, pip = build / "plain", tools(stable_abi=stable_abi) / "pip"
+    build = BUILD / sanitizer
+    folder, pip = build / "plain", tools() / "pip"
     shutil.rmtree(folder, ignore_errors=True)
-    defined = {"WITAN_BUILT": built, "CMAKE_CXX_COMPILER": os.environ.get("CXX", "clang++-19"),
+    defined = {"WITAN_BUILT": built, "CMAKE_CXX_COMPILER": os.environ.get("CXX", "clang++-22"),
                "CMAKE_CXX_COMPILER_LAUNCHER": ROOT / "cmake" / "compile.sh"}
     if sanitizer:
         defined |= {"CMAKE_CXX_FLAGS": f"-fsanitize={sanitizer}", "CMAKE_CXX_FLAGS_RELEASE": "-O0 -gline-tables-only"}
@@ -76,7 +72,7 @@ def install_sanitized(preset: str) -> dict[str, str]:
     (built / "src").symlink_to(project.build_dir(preset) / "src")
     variables = install_wheel(plain_wheel(built, sanitizer=sanitizer), BUILD / sanitizer / "site")
     # Python itself has no sanitizer, so the runtime must be loaded first. Python also keeps memory at its exit.
-    asked = ["clang++-19", f"-print-file-name=libclang_rt.{preset}-{platform.machine()}.so"]
+    asked = ["clang++-22", f"-print-file-name=libclang_rt.{preset}-{platform.machine()}.so"]
     runtime = subprocess.check_output(asked, text=True).strip()
     return variables | {"LD_PRELOAD": runtime, "PYTHONMALLOC": "malloc", "LSAN_OPTIONS": "detect_leaks=0"}
 
@@ -98,7 +94,7 @@ def with_libraries(wheel: Path, built: Path, folder: Path, *flags: str) -> Path:
     return next(folder.glob(wheel.name.rpartition("-")[0] + "-*.whl"))  # only the platform has changed
 
 
-def portable_wheel(folder: Path, *, stable_abi: bool = False) -> Path:
+def portable_wheel(folder: Path) -> Path:
     """Writes a wheel for systems that are at least as new as this one."""
     built = release_build()
-    return with_libraries(plain_wheel(built, stable_abi=stable_abi), built, folder)
+    return with_libraries(plain_wheel(built), built, folder)

@@ -18,9 +18,8 @@ from bundle import Bundle, patchelf
 from project import ROOT, output_of
 
 DOCUMENTS = "share/doc/witan"
-PROGRAMS = ("micromamba", "clang++-19", "ld.lld-19", "llvm-profdata-19", "llvm-strip-19", "readelf",
+PROGRAMS = ("micromamba", "clang++-22", "ld.lld-22", "llvm-profdata-22", "llvm-strip-22", "readelf",
             "libdeflate-gzip")
-TRAINING_MODULES = ("grpc", "grpc_tools", "pytest")
 # The variables let deploy/statefulset.yaml run this image, too. Kubernetes checks runAsNonRoot only for a number.
 IMAGE_SETTINGS = ("entrypoint=/usr/bin/witan", "cmd=--help", "user=10001:10001", "workingdir=/var/lib/witan",
                   "env=PATH=/usr/bin:/usr/libexec/witan", "env=ETCD_DATA_DIR=/var/lib/witan/data")
@@ -33,11 +32,8 @@ def missing_tools() -> list[str]:
     if (system["ID"], system.get("VERSION_ID"), platform.machine()) != ("debian", "12", "x86_64"):
         return ["Debian 12 on amd64, whose libraries run on glibc 2.34"]
     missing = [name for name in PROGRAMS if not shutil.which(name)]
-    if not list(Path("/usr/lib/clang/19/lib").glob("*/libclang_rt.profile*")):
-        missing.append("libclang-rt-19-dev")
-    for module in TRAINING_MODULES:
-        if subprocess.run(["/usr/bin/python3", "-c", f"import {module}"], capture_output=True, check=False).returncode:
-            missing.append(f"Python's module {module}")
+    if not list(Path("/usr/lib/clang/22/lib").glob("*/libclang_rt.profile*")):
+        missing.append("libclang-rt-22-dev")
     return missing
 
 

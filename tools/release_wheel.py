@@ -1,4 +1,4 @@
-"""The wheels for glibc 2.34: one for Python 3.11, and one for all later ones.
+"""The wheel for glibc 2.34. It uses the stable ABI, so it also serves later Pythons.
 
 auditwheel adds the libraries of the Python module, under names that cannot collide with those of other modules. It does
 not know the libraries that the program loads later, so the program gets the same files as in the archive.
@@ -30,10 +30,9 @@ def edited(wheel: Path) -> Iterator[Path]:
 
 
 def write(bundle: Bundle, built: Path, version: str, folder: Path) -> None:
-    for stable_abi in (False, True):
-        plain = python_package.plain_wheel(built, stable_abi=stable_abi)
-        with edited(plain) as files:
-            (files / PROGRAM).unlink()
-        with edited(python_package.with_libraries(plain, built, folder, "--plat=manylinux_2_34_x86_64")) as files:
-            bundle.copy(built / "witan", files / PROGRAM, files / "witan_command/lib")
-            components.describe(files / "witan_command", version, bundle.used)
+    plain = python_package.plain_wheel(built)
+    with edited(plain) as files:
+        (files / PROGRAM).unlink()
+    with edited(python_package.with_libraries(plain, built, folder, "--plat=manylinux_2_34_x86_64")) as files:
+        bundle.copy(built / "witan", files / PROGRAM, files / "witan_command/lib")
+        components.describe(files / "witan_command", version, bundle.used)

@@ -22,6 +22,7 @@ import skips
 import tidy
 import tidy_table
 from project import ROOT, Failed, say
+from virtual_environments import python_of_tests
 
 SANITIZER_ENVIRONMENT = {
     # Debian's clang has no llvm-symbolizer, so use addr2line of binutils.
@@ -165,7 +166,7 @@ def run_pytest(folder, tally, *, name=None, marked=None, preset="release", at_on
     results.unlink(missing_ok=True)
     # Background jobs of a shell ignore SIGINT, and programs inherit that. Tests send SIGINT to programs.
     command = ["/usr/bin/env", "--default-signal=INT"]
-    command += ["/usr/bin/python3", "-m", "pytest", folder, "--junitxml", str(results), "--timeout=1800"]
+    command += [python_of_tests(), "-m", "pytest", folder, "--junitxml", str(results), "--timeout=1800"]
     command += ["-p", "no:cacheprovider", "-ra", "--tb=short", "-q"]
     if name:
         command += ["-k", name]

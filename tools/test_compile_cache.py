@@ -8,7 +8,7 @@ import pytest
 from project import ROOT
 
 PROJECT = """
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(sample CXX)
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_SOURCE_DIR}/cmake")
 include(options)
@@ -27,7 +27,7 @@ FILES = {
 }
 
 
-@pytest.mark.parametrize("compiler", ["g++", pytest.param("clang++-19", marks=pytest.mark.long)])
+@pytest.mark.parametrize("compiler", ["g++", pytest.param("clang++-22", marks=pytest.mark.long)])
 def test_second_clone_compiles_only_after_a_change(compiler, tmp_path, monkeypatch):
     log = tmp_path / "results"
     monkeypatch.delenv("CCACHE_DISABLE", raising=False)

@@ -29,4 +29,4 @@ def test_nothing_is_installed(dev, words, code):
 
 def test_right_arguments_install_the_groups_of_their_part(dev):
     assert dev("accept --resume").stdout == dev("accept").stdout
-    assert dev("accept --resume moving").stdout == "installs run build test package python kerberos\n"
+    assert dev("accept --resume moving").stdout == "installs run build test package kerberos\n"

@@ -13,7 +13,7 @@ from project import ROOT
 
 CATCH = re.compile(r"\} catch \(|_THROW\(|\bThrows\w*<")
 PROJECT = """
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(sample CXX)
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_SOURCE_DIR}/cmake")
 include(options)

@@ -9,7 +9,7 @@ import pytest
 from project import ROOT
 
 PROJECT = """
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(sample NONE)
 set(CMAKE_CXX_COMPILER_FORCED ON) # skips the slow tests of the compiler
 enable_language(CXX)
@@ -29,7 +29,7 @@ FILES = {
 }
 
 
-@pytest.mark.parametrize("compiler", ["clang++-19", pytest.param("g++", marks=pytest.mark.long)])
+@pytest.mark.parametrize("compiler", ["clang++-22", pytest.param("g++", marks=pytest.mark.long)])
 def test_only_an_update_of_a_system_header_causes_a_rebuild(compiler, tmp_path):
     def install(version):
         """As dpkg does, gives the file the time at which its package was made."""

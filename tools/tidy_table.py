@@ -235,7 +235,7 @@ FORBIDDEN_PATTERNS = (
     (r"\bstd::(?:\w*mutex|condition_variable)\b|\babsl::Mutex\w*", "a lock: post a value instead", THREADED),
     (r"\b(?:u|nano)?sleep(?:_for|_until)?\s*\(", "sleeping: wait for an event or a timer", (OS,)),
     (r"\b(?:secure_)?getenv\s*\(", "the environment: pass the configuration as a value", (SERVER, MAIN, CLI)),
-    (r"\bco_(?:await|return|yield)\b", "a coroutine: g++ 12.2 miscompiles common forms of coroutines", ()),
+    (r"\bco_(?:await|return|yield)\b", "a coroutine: write a state machine, whose states tests can reach", ()),
     (r"\benable_shared_from_this\b", "shared ownership: address the object by id and generation", ()),
     (r"\bassert\s*\(", "assert: use CHECK, which is always active", ()),
     (r"\bthread_local\b", "state of a thread: keep state in the node", (OS,)),

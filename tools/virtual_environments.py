@@ -8,15 +8,23 @@ from project import ROOT, Failed, passes, say
 
 
 def with_packages(folder: Path, requirements: Path, python: str | Path = sys.executable) -> Path:
-    """Installs the requirements at the first use and after their change. Returns the folder of the programs."""
-    installed = folder / requirements.name
-    if not installed.exists() or installed.read_text() != requirements.read_text():
+    """Installs the requirements at the first use and after a change of them or of Python.
+
+    Returns the folder of the programs.
+    """
+    installed, wanted = folder / requirements.name, f"# Python {sys.version}\n{requirements.read_text()}"
+    if not installed.exists() or installed.read_text() != wanted:
         say(f"installing {requirements.name} in {folder}")
         created = passes([python, "-m", "venv", "--clear", folder])
-        if not created or not passes([folder / "bin" / "pip", "install", "--no-compile", "-r", requirements]):
+        if not created or not passes([folder / "bin" / "pip", "install", "-r", requirements]):
             raise Failed(f"{requirements.name} could not be installed from PyPI; the reason is above")
-        installed.write_text(requirements.read_text())
+        installed.write_text(wanted)
     return folder / "bin"
+
+
+def python_of_tests() -> Path:
+    """The Python that has the clients and libraries of the tests and the benchmarks."""
+    return with_packages(ROOT / "build" / "venv", ROOT / "tests" / "requirements.txt") / "python"
 
 
 def from_conda_forge(prefix: Path, program: str, version: str) -> Path:

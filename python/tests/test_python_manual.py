@@ -110,22 +110,17 @@ def test_the_shop_fills_every_order_once(monkeypatch, capsys):
 @pytest.mark.accept
 def test_the_wheel_serves_on_a_system_with_only_python(tmp_path):
     system = python_package.BUILD / "system"
-    if not (system / "usr/bin/python3").exists():
-        run(
-            "debootstrap",
-            "--variant=minbase",
-            "--include=python3-venv,python3-pytest",
-            "bookworm",
-            system,
-            timeout=1500,
-        )
+    if not (system / "usr/bin/sh").exists():
+        run("debootstrap", "--variant=minbase", "bookworm", system, timeout=1500)
+    virtual_environments.from_conda_forge(system / "opt/python", "python", "3.15")
+    run(sys.executable, "-m", "pip", "download", "--dest", tmp_path, "pytest")
     assert not list(system.glob("usr/lib/*/libprotobuf*")) and not (system / "usr/bin/cc").exists()
     with zipfile.ZipFile(python_package.portable_wheel(tmp_path)) as wheel:
         [record] = [wheel.read(name).decode() for name in wheel.namelist() if name.endswith("/RECORD")]
     assert all(f"/licenses/{name}" in record for name in ("libssl", "libprotobuf", "nanobind", "node-react"))
     (tmp_path / "test_examples.py").write_text(EXAMPLES)
     (tmp_path / "run").write_text(
-        "cd /mnt; python3 -m venv --system-site-packages venv\nvenv/bin/pip install --no-index *.whl" + SERVE_AND_RUN
+        "cd /mnt; /opt/python/bin/python3 -m venv venv\nvenv/bin/pip install --no-index *.whl" + SERVE_AND_RUN
     )
     tmp_path.chmod(0o777)
     enter = (
@@ -140,8 +135,8 @@ def test_the_wheel_serves_on_a_system_with_only_python(tmp_path):
 def test_pip_builds_the_package_from_a_git_url(tmp_path, monkeypatch):
     """pip clones the last commit, and then builds that clone as it builds any folder."""
     monkeypatch.delenv("PYTHONPATH")
-    run(sys.executable, "-m", "venv", "--system-site-packages", tmp_path / "venv")
-    subprocess.run([tmp_path / "venv/bin/pip", "install", f"git+file://{harness.REPOSITORY}"], check=True)
+    run(sys.executable, "-m", "venv", tmp_path / "venv")
+    subprocess.run([tmp_path / "venv/bin/pip", "install", "pytest", f"git+file://{harness.REPOSITORY}"], check=True)
     (tmp_path / "test_examples.py").write_text(EXAMPLES)
     assert "1 passed" in run(
         *ISOLATED, "ip link set lo up; mount -t proc proc /proc" + SERVE_AND_RUN, cwd=tmp_path, env=CLEAN
@@ -149,14 +144,13 @@ def test_pip_builds_the_package_from_a_git_url(tmp_path, monkeypatch):
 
 
 @pytest.mark.accept
-@pytest.mark.parametrize("version", [python_package.STABLE_ABI, "3"], ids=["oldest", "newest"])
-def test_one_wheel_passes_the_tests_on_later_pythons(tmp_path, monkeypatch, version):
+def test_the_wheel_passes_the_tests_on_the_newest_python(tmp_path, monkeypatch):
     monkeypatch.setenv("PYTHONPATH", str(tmp_path / "site"))
-    wheel = python_package.portable_wheel(tmp_path, stable_abi=True)
-    assert "-cp312-abi3-" in wheel.name
-    base = virtual_environments.from_conda_forge(tmp_path / "conda", "python", version)
-    tests = harness.REPOSITORY / "python/tests"
-    python = virtual_environments.with_packages(tmp_path / "venv", tests / "requirements.txt", base) / "python"
+    wheel = python_package.portable_wheel(tmp_path)
+    assert "-cp315-abi3-" in wheel.name
+    base = virtual_environments.from_conda_forge(tmp_path / "conda", "python", "3")
+    tests, requirements = harness.REPOSITORY / "python/tests", harness.REPOSITORY / "tests/requirements.txt"
+    python = virtual_environments.with_packages(tmp_path / "venv", requirements, base) / "python"
     run(python, "-m", "pip", "install", "--no-index", "--target", tmp_path / "site", wheel)
     flags = ["-m", "not accept", "-n3", "--timeout=600", "--tb=short", "-p", "no:cacheprovider"]
     subprocess.run([python, "-m", "pytest", tests, *flags, "--basetemp", tmp_path / "t"], check=True)

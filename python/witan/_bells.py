@@ -53,7 +53,7 @@ class _Switchboard:
 class LoopBell(_Switchboard):
     """The bell of one event loop, which owns it as a reader."""
 
-    _of_loops: "weakref.WeakValueDictionary[asyncio.AbstractEventLoop, LoopBell]" = weakref.WeakValueDictionary()
+    _of_loops: weakref.WeakValueDictionary[asyncio.AbstractEventLoop, LoopBell] = weakref.WeakValueDictionary()
 
     def __init__(self) -> None:
         super().__init__()
@@ -65,7 +65,7 @@ class LoopBell(_Switchboard):
             runner.stop()
 
     @classmethod
-    def current(cls) -> "LoopBell":
+    def current(cls) -> LoopBell:
         loop = asyncio.get_running_loop()
         own = cls._of_loops.get(loop)
         if own is None:

@@ -9,11 +9,10 @@ import functools
 import types
 import typing
 from collections.abc import Callable, Sequence
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 from witan.errors import Error, InvalidError
 
-T = TypeVar("T")
 Data = bytes | str  # a str is sent as UTF-8
 Duration = float | datetime.timedelta  # a number is in seconds
 
@@ -36,7 +35,7 @@ def delay_of(duration: Duration) -> float:
     return max(seconds(duration), 0)
 
 
-def decode(kind: type[T], raw: Any) -> T:
+def decode[T](kind: type[T], raw: Any) -> T:
     value: T = _decoder(typing.cast(Any, kind))(raw)
     return value
 
@@ -87,7 +86,7 @@ def encode(kind: Any, value: Any) -> Any:
     return value
 
 
-def expect(kind: type[T], value: object) -> T:
+def expect[T](kind: type[T], value: object) -> T:
     if not isinstance(value, kind):
         raise TypeError(f"expected {kind.__name__}, not {type(value).__name__}")
     return value

@@ -3,17 +3,16 @@
 import inspect
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from witan import _native, errors
 from witan._codec import Data, Duration
 from witan._handlers import Handlers
 
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
-class ConfigSource(Generic[T]):
+class ConfigSource[T]:
     name: str
     parser: Callable[[bytes], T]
     cache_file: bytes
@@ -24,13 +23,13 @@ class ConfigSource(Generic[T]):
     follow_in_children: bool
 
 
-class Parsed(NamedTuple, Generic[T]):
+class Parsed[T](NamedTuple):
     value: T
     data: bytes
     use: Any  # expires when the library no longer needs the value
 
 
-class Following(Generic[T]):
+class Following[T]:
     """The part of one native Config that lives in Python."""
 
     def __init__(self, source: ConfigSource[T]) -> None:

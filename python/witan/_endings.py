@@ -21,7 +21,7 @@ class Ending:
         self.sessions: list[Any] = []
         self.runs: list[_native.Channel] = []  # the outcomes of Runners
 
-    def __await__(self) -> Generator[Any, None, None]:
+    def __await__(self) -> Generator[Any]:
         return self.wait().__await__()
 
     def drop_sessions(self) -> None:

@@ -9,15 +9,14 @@ import threading
 import traceback
 import weakref
 from collections.abc import Awaitable, Callable
-from typing import Any, NamedTuple, TypeAlias, TypeVar
+from typing import Any, NamedTuple
 
 from witan import _log, _native, errors
 from witan._bells import LoopBell
 from witan._codec import Data, decode
 from witan._modes import Async, Blocking, complete
 
-T = TypeVar("T")
-Returns: TypeAlias = T | Awaitable[T]
+type Returns[T] = T | Awaitable[T]
 # Converts the arguments of the library, calls the user's function, and converts its result.
 Adapter = Callable[..., Awaitable[object]]
 
@@ -49,7 +48,7 @@ def is_cancellation(error: BaseException) -> bool:
     return task is not None and task.cancelling() > 0
 
 
-async def result_of(returned: Returns[T]) -> T:
+async def result_of[T](returned: Returns[T]) -> T:
     return await returned if isinstance(returned, Awaitable) else returned
 
 
@@ -167,7 +166,7 @@ class Handlers(contextlib.AbstractContextManager["Handlers"]):
         """The same for an optional function whose arguments are records or plain values."""
         if function is None:
             return None
-        return self.serve(function, lambda *raw: result_of(function(*map(decode, kinds, raw))))
+        return self.serve(function, lambda *raw: result_of(function(*map(decode, kinds, raw, strict=False))))
 
     def __exit__(self, kind: object, *rest: object) -> None:
         for channel in self._channels if kind is not None else ():

@@ -8,16 +8,15 @@ import math
 import time
 import weakref
 from collections.abc import Coroutine
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 from witan import _native
 from witan._bells import LONGEST_SLEEP_S, LoopBell, Sleeper
 
-T = TypeVar("T")
 News = tuple[Any, ...] | None  # one value; empty: the channel has ended; None: the time is over
 
 
-def complete(coroutine: Coroutine[Any, Any, T]) -> T:
+def complete[T](coroutine: Coroutine[Any, Any, T]) -> T:
     """Runs a coroutine of the mode Blocking."""
     try:
         coroutine.send(None)
@@ -75,9 +74,4 @@ class Async:
             own.forget(channel, rung.set)
 
 
-if TYPE_CHECKING:
-    import typing_extensions
-
-    Mode = typing_extensions.TypeVar("Mode", bound=Blocking | Async, default=Blocking)
-else:
-    Mode = TypeVar("Mode", bound=Blocking | Async)
+Mode = TypeVar("Mode", bound=Blocking | Async, default=Blocking)

@@ -7,13 +7,10 @@ import functools
 import inspect
 import types
 from collections.abc import Callable, Coroutine, Generator
-from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Any, Concatenate, Generic, Protocol, cast, overload
 
 from witan._modes import Async, Blocking, Mode, complete
 
-T = TypeVar("T")
-Result = TypeVar("Result", covariant=True)
-P = ParamSpec("P")
 Function = Callable[..., Any]
 
 
@@ -23,7 +20,7 @@ class InMode(Generic[Mode]):
     _mode: Mode
 
 
-class Pending(Coroutine[Any, Any, T]):
+class Pending[T](Coroutine[Any, Any, T]):
     """A call in the mode Async. `async with call` is short for `async with await call`."""
 
     def __init__(self, coroutine: Coroutine[Any, Any, T]) -> None:
@@ -106,7 +103,7 @@ class _ByMode(_FunctionLike):
         return types.MethodType(self.awaited if isinstance(instance._mode, Async) else self._shown, instance)
 
 
-class Operation(Protocol[P, Result]):
+class Operation[**P, Result](Protocol):
     """Tells type checkers the result in each mode. mypy reports a forgotten `await` only for the exact Coroutine."""
 
     @overload
@@ -115,24 +112,24 @@ class Operation(Protocol[P, Result]):
     def __get__(self, instance: InMode[Async], owner: object, /) -> Callable[P, Coroutine[Any, Any, Result]]: ...
 
 
-class Opening(Protocol[P, T]):
+class Opening[**P, T](Protocol):
     @overload
     def __get__(self, instance: InMode[Blocking], owner: object, /) -> Callable[P, T]: ...
     @overload
     def __get__(self, instance: InMode[Async], owner: object, /) -> Callable[P, Pending[T]]: ...
 
 
-def operation(method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> Operation[P, T]:
+def operation[**P, T](method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> Operation[P, T]:
     """For a method that waits."""
     return cast(Operation[P, T], _ByMode(method, method))
 
 
-def opening(method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> Opening[P, T]:
+def opening[**P, T](method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> Opening[P, T]:
     """For a method that waits, and returns an object for a `with` block."""
     return cast(Opening[P, T], _ByMode(method, _Opener(method)))
 
 
-def always_async(kind: type[T]) -> type[T]:
+def always_async[T](kind: type[T]) -> type[T]:
     """Gives a class the operations of its base as coroutine functions, for mocks that are made from the class."""
     for name, attribute in vars(kind.__mro__[1]).items():
         if isinstance(attribute, _ByMode):

@@ -23,10 +23,10 @@ class _Word:
     def __init__(self, index: int) -> None:
         self._index = index
 
-    def __get__(self, board: "Board", _owner: object = None) -> float:
+    def __get__(self, board: Board, _owner: object = None) -> float:
         return board.words[self._index]
 
-    def __set__(self, board: "Board", value: float) -> None:
+    def __set__(self, board: Board, value: float) -> None:
         board.words[self._index] = value
 
 

@@ -18,7 +18,7 @@ from witan._modes import Blocking, Mode, complete
 T = TypeVar("T")
 Result = TypeVar("Result")
 
-_configs: "weakref.WeakSet[Config[Any, Any]]" = weakref.WeakSet()
+_configs: weakref.WeakSet[Config[Any, Any]] = weakref.WeakSet()
 
 
 def _notify_of_fork() -> None:

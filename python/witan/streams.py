@@ -103,6 +103,6 @@ class Stream(Handle[Mode], Generic[T, Mode]):
             raise StopAsyncIteration from None
 
 
-def one_event(kind: type[T]) -> Callable[[Any], list[T]]:
+def one_event[T](kind: type[T]) -> Callable[[Any], list[T]]:
     """For a stream whose values are its events."""
     return lambda raw: [decode(kind, checked(raw))]

@@ -3,6 +3,7 @@
 import re
 import shlex
 import subprocess
+import sys
 
 import pytest
 
@@ -83,7 +84,7 @@ def test_mistyped_command_of_consul_gets_a_suggestion(typed, meant, code):
 
 def test_man_pages_have_the_help_of_every_command(commands, tmp_path):
     script = harness.REPOSITORY / "packaging/man_pages.py"
-    subprocess.run(["/usr/bin/python3", script, harness.require_witan(), "1.0", tmp_path / "man1"], check=True)
+    subprocess.run([sys.executable, script, harness.require_witan(), "1.0", tmp_path / "man1"], check=True)
     shown = {}
     for file in (tmp_path / "man1").iterdir():
         done = subprocess.run(["groff", "-man", "-ww", "-Tutf8", "-P-cbou", "-rLL=9999n", file], capture_output=True,

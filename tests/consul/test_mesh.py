@@ -3,6 +3,7 @@
 import contextlib
 import json
 import subprocess
+import sys
 
 import pytest
 
@@ -61,7 +62,7 @@ def test_sidecars_of_the_page_work_with_their_grants_until_a_revocation(recommen
     operator.run(mesh.script_of_page("mesh.md", "as the operator"))
     db, web = (recommended.application(name, name) for name in ("db", "web"))
     (db.folder / "index.html").write_text("from db")
-    db.spawn("/usr/bin/python3 -m http.server -b 127.0.0.1 8080", "http.log")
+    db.spawn(f"{sys.executable} -m http.server -b 127.0.0.1 8080", "http.log")
     for machine in (db, web):
         mesh.start_from_page(machine, "mesh.md", f"on the machine of {machine.name}")
     assert web.retry("curl -sf 127.0.0.1:9191") == "from db"

@@ -2,6 +2,7 @@
 
 import json
 import re
+import sys
 
 import harness
 from waiting import eventually
@@ -9,7 +10,7 @@ from waiting import eventually
 MANUAL = (harness.REPOSITORY / "docs/operate/kubernetes.md").read_text()
 MEMBERS = "-l app.kubernetes.io/component=member"
 APIS = ("Etcd", "ZooKeeper", "Consul")
-WRITERS = (f"env PYTHONPATH={harness.REPOSITORY}/tests/support GRPC_DNS_RESOLVER=native /usr/bin/python3 -B "
+WRITERS = (f"env PYTHONPATH={harness.REPOSITORY}/tests/support GRPC_DNS_RESOLVER=native {sys.executable} -B "
            f"{harness.REPOSITORY}/tests/delivery/writers.py {{}} shop.context witan.default.svc")
 # One node with one processor holds all pods.
 VALUES = {"spread": {"nodes": "preferred", "zones": "required"}, "settings": {"hold-writes": "5s"},
@@ -71,7 +72,7 @@ class Installation:
 
     def serves_all_writes(self):
         before = self.written()
-        self.wait(lambda: all(map(int.__gt__, self.written(), before)), "an API accepts no writes")
+        self.wait(lambda: all(map(int.__gt__, self.written(), before, strict=True)), "an API accepts no writes")
         counts = self.retry(WRITERS.format("check"))
         print(counts)
         assert counts.count(" 0 lost") == len(APIS)

@@ -11,7 +11,7 @@ from consul_server import call
 @pytest.mark.parametrize("page", generated_pages.TABLES)
 def test_generated_page_is_current(page):
     is_current = (generated_pages.REFERENCE / page).read_text() == generated_pages.current_text(page)
-    assert is_current, "outdated page: run /usr/bin/python3 tests/support/generated_pages.py"
+    assert is_current, "outdated page: run build/venv/bin/python tests/support/generated_pages.py"
 
 
 def test_metrics_page_has_every_metric_of_a_running_member(make_consul):

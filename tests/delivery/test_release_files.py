@@ -188,10 +188,10 @@ def test_image_is_small_and_has_no_other_program(tmp_path):
     assert (root / "var/lib/witan").stat().st_mode & 0o7777 == 0o1777
 
 
-@pytest.mark.parametrize(("version", "abi"), [("3.11", "cp311"), ("3.13", "abi3")])
-def test_wheel_serves_on_old_glibc_and_asks_for_no_later_cpp_runtime(tmp_path, tmp_path_factory, version, abi):
+def test_wheel_serves_on_old_glibc_and_asks_for_no_later_cpp_runtime(tmp_path, tmp_path_factory):
+    version = "3.15"
     root = old_glibc(tmp_path_factory.mktemp("system") / "root")
-    wheel = release_files.find(f"*{abi}-*manylinux_2_34*.whl")
+    wheel = release_files.find("*abi3-*manylinux_2_34*.whl")
     python = conda_forge.installed("python", version, conda_forge.BUILD / "systems")  # build/python is the wheel's
     shutil.copytree(python, root / "usr", symlinks=True)
     shutil.copy(conda_forge.installed("libstdcxx", "16.2") / "lib/libstdc++.so.6", root / "lib64")

@@ -3,6 +3,7 @@
 import json
 import shutil
 import socket
+import sys
 
 import pytest
 
@@ -12,7 +13,7 @@ from waiting import eventually
 
 DIG = "dig @127.0.0.1 -p 8600 +short +tries=1"
 PROXY_OF_DB = "witan proxy -service db -listen :8443 -register"
-LISTENER = "/usr/bin/python3 -c 'import signal, socket; s = socket.create_server((\"\", 80)); signal.pause()'"
+LISTENER = f"{sys.executable} -c 'import signal, socket; s = socket.create_server((\"\", 80)); signal.pause()'"
 
 
 @pytest.fixture

@@ -1,6 +1,7 @@
 """Each fault of lasting_faults.py has its stated effect and no other, and ends with its block."""
 
 import socket
+import sys
 
 import pytest
 
@@ -35,7 +36,7 @@ def hosts(tmp_path_factory):
         victim, peer, bystander = network.add("victim", "peer", "bystander")
         (victim.folder / "echo.py").write_text(ECHO)
         lasting_faults.prepare_disk(victim)
-        victim.start("/usr/bin/python3 echo.py")
+        victim.start(f"{sys.executable} echo.py")
         victim.logs("listening")
         yield victim, peer, bystander
 

@@ -67,7 +67,7 @@ def build(installed, name, source="user.cc", **options):
 
 
 @pytest.mark.parametrize("standard", ["c++20", *harness.in_variants_run("c++23")])
-@pytest.mark.parametrize("compiler", ["g++", pytest.param("clang++-19", marks=pytest.mark.long)])
+@pytest.mark.parametrize("compiler", ["g++", pytest.param("clang++-22", marks=pytest.mark.long)])
 def test_program_builds_with_pkg_config(installed, subject, compiler, standard):
     if shutil.which(compiler) is None:
         pytest.skip(f"there is no {compiler}")

@@ -13,7 +13,7 @@ from library_package import run
 
 # The parent has strict warnings, and targets, modules and headers with names that Witan's own build uses.
 PARENT = """
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(parent CXX)
 include(FetchContent)
 enable_testing()

@@ -1,6 +1,7 @@
 """`witan list`, the console and the metrics report applications that have stopped, on the recommended cluster."""
 
 import json
+import sys
 
 import pytest
 
@@ -23,7 +24,7 @@ def console_services(machine):
 
 def register(machine, name):
     server = "import socket, time; s = socket.create_server(('', 8080)); time.sleep(600)"
-    machine.start(f'witan register {name} --port 8080 --ttl 3s -- /usr/bin/python3 -c "{server}"')
+    machine.start(f'witan register {name} --port 8080 --ttl 3s -- {sys.executable} -c "{server}"')
     eventually(lambda: rows(machine.cluster.operator, "services", name).get(name, {}).get("passing"), LIMIT_S)
 
 

@@ -2,6 +2,7 @@
 
 import base64
 import json
+import sys
 import urllib.parse
 
 import yaml
@@ -19,7 +20,7 @@ class ServiceFinder(Program):
 
     def start_backend(self):
         (self.folder / "pages").mkdir(exist_ok=True)
-        self.spawn("backend", f"/usr/bin/python3 -m http.server --directory pages {BACKEND_PORT}")
+        self.spawn("backend", f"{sys.executable} -m http.server --directory pages {BACKEND_PORT}")
 
     def replace_service(self, number, *tags):
         """Registers the service of this round, and deregisters the service of the round before."""

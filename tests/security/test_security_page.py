@@ -3,6 +3,7 @@
 import os
 import re
 import subprocess
+import sys
 
 import pytest
 
@@ -15,7 +16,7 @@ UNSHARE = ["unshare", "--net", "--pid", "--fork", "--kill-child"]
 CHECKS = r"""
 denied() { if "$@" > refusal 2>&1; then echo "not denied: $*"; exit 1; fi; grep -qi 'denied' refusal || ! cat refusal; }
 APP="--endpoints 127.0.0.1:2379 --cacert certs/ca.pem --cert certs/app.pem --key certs/app.key"
-/usr/bin/python3 - <<'END'
+"$PYTHON" - <<'END'
 import kazoo.client, kazoo.exceptions, pytest
 client = kazoo.client.KazooClient("127.0.0.1:2181", use_ssl=True, ca="certs/ca.pem", certfile="certs/app.pem",
                                   keyfile="certs/app.key")
@@ -72,7 +73,7 @@ def test_the_commands_of_the_page_secure_three_members(tmp_path):
         pytest.skip("needs root, with the permission to create namespaces")
     (tmp_path / "witan").symlink_to(harness.require_witan())
     script = "ip link set lo up\n" + commands() + CHECKS
-    environment = {"PATH": f"{tmp_path}:{os.defpath}:/usr/sbin"}
+    environment = {"PATH": f"{tmp_path}:{os.defpath}:/usr/sbin", "PYTHON": sys.executable}
     done = subprocess.run([*UNSHARE, "bash", "-exc", script], cwd=tmp_path, env=environment, stdin=subprocess.DEVNULL,
                           capture_output=True, text=True, timeout=120, check=False)
     logs = "".join(path.read_text() for path in tmp_path.glob("n?.log"))

@@ -1,4 +1,6 @@
-"""Writes the files of a release in tests/released/: /usr/bin/python3 tests/support/record_release.py RELEASE [KIND...]
+"""Writes the files of a release in tests/released/.
+
+    build/venv/bin/python tests/support/record_release.py RELEASE [KIND...]
 
 The kinds are `data` (directories, a backup, and their dump), `log` (random commands and their state), `library` (its
 symbols and the forms of its recipes' keys) and `alarm` (a directory that does not show its release). The release must

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Replaces `java` for programs that start a ZooKeeper server: runs `witan zookeeper` with the same zoo.cfg.
 
 Put this file on the PATH as an executable named java. It accepts the arguments that kazoo's test harness passes: a

@@ -1,6 +1,6 @@
 """A process with thousands of ZooKeeper sessions on raw sockets, for tests in which all of them reconnect at once.
 
-    /usr/bin/python3 zookeeper_sessions.py COUNT TIMEOUT_MS ENDPOINT...
+    build/venv/bin/python zookeeper_sessions.py COUNT TIMEOUT_MS ENDPOINT...
 
 Each input line is a command, and each command is answered by one line. `open` opens the sessions, spread over the
 endpoints. `again ENDPOINT...` breaks every connection and attaches each session again. `ping` sends a ping for every

@@ -5,7 +5,6 @@ zookeeper_java.py under that name, which starts witan instead. With WITAN_TEST_S
 that case 476 tests pass, 2 are skipped and test_read_only fails, in about two and a half minutes.
 """
 
-import importlib.util
 import os
 import pathlib
 import signal
@@ -20,6 +19,7 @@ import harness
 import zookeeper_java
 import zookeeper_server
 
+DEBIANS_PYTHON = "/usr/bin/python3"  # cmake/packages.txt has the reason
 MEMBERS = 3
 PORTS_OF_A_MEMBER = 10  # distance between the ports of two members in kazoo's harness
 TIME_S = 1500
@@ -42,7 +42,7 @@ SKIPPED = {
 
 def _missing():
     wanted = ("kazoo", "mock", "objgraph", "eventlet", "gevent", "puresasl")
-    return [name for name in wanted if importlib.util.find_spec(name) is None]
+    return [name for name in wanted if subprocess.run([DEBIANS_PYTHON, "-c", f"import {name}"]).returncode]
 
 
 def _free_ports(count):
@@ -88,7 +88,7 @@ def _run(directory, original, *selection):
     log = directory / "kazoo.log"
     with open(log, "wb") as output:
         process = subprocess.Popen(
-            [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-q", "--timeout=120", "--tb=short",
+            [DEBIANS_PYTHON, "-m", "pytest", "-p", "no:cacheprovider", "-q", "--timeout=120", "--tb=short",
              f"--rootdir={directory}", f"--junitxml={results}", "--pyargs", "kazoo.tests", *selection],
             cwd=directory, env=_environment(directory, original), stdin=subprocess.DEVNULL, stdout=output,
             stderr=subprocess.STDOUT, start_new_session=True)

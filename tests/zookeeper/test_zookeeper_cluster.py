@@ -16,7 +16,7 @@ import harness
 import zk_client as zk
 import zookeeper_server
 
-kazoo_client = pytest.importorskip("kazoo.client", reason="python3-kazoo is not installed: run ./dev packages")
+kazoo_client = pytest.importorskip("kazoo.client", reason="kazoo is not installed: use build/venv/bin/python")
 from kazoo.exceptions import KazooException  # noqa: E402 (imported only if kazoo is installed)
 from kazoo.protocol.states import KazooState  # noqa: E402
 

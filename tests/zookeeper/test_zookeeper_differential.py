@@ -129,7 +129,8 @@ def _check(make_pair, seed, count):
     small = _shrunk(make_pair, script[:len(trace)], int(os.environ.get("WITAN_SHRINK_S", 60)))
     lines += ["the steps that are enough:"] + [f"  {step}" for _, step in small] if len(small) < 40 else []
     lines.append(f"repeat it: WITAN_SEED={seed} WITAN_STEPS={count} WITAN_KEEP={','.join(str(i) for i, _ in small)}"
-                 " /usr/bin/python3 -m pytest tests/zookeeper/test_zookeeper_differential.py -k test_random_operations")
+                 " build/venv/bin/python -m pytest tests/zookeeper/test_zookeeper_differential.py"
+                 " -k test_random_operations")
     pytest.fail("\n".join(lines), pytrace=False)
 
 

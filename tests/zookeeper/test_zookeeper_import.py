@@ -418,7 +418,7 @@ def test_unclaimed_session_expires(start, take_over):
 
 def test_connected_client_continues_after_the_import(start, take_over):
     """kazoo keeps the address of the ZooKeeper server. It loses its connection and then continues its session."""
-    kazoo = pytest.importorskip("kazoo.client", reason="Debian's python3-kazoo is not installed")
+    kazoo = pytest.importorskip("kazoo.client", reason="kazoo is not installed: use build/venv/bin/python")
     server = start()
     library = kazoo.KazooClient(hosts=server.zookeeper_endpoint, timeout=30)
     states, seen = [], []

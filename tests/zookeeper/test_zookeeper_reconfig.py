@@ -220,7 +220,7 @@ def _leads(server):
 
 
 def test_kazoo_reads_watches_and_changes_the_membership(make_zookeeper):
-    kazoo = pytest.importorskip("kazoo.client", reason="python3-kazoo is not installed: run ./dev packages")
+    kazoo = pytest.importorskip("kazoo.client", reason="kazoo is not installed: use build/venv/bin/python")
     exceptions = pytest.importorskip("kazoo.exceptions")
     cluster = make_zookeeper(3, **ENABLED[zookeeper_server.subject_kind()])
     client = kazoo.KazooClient(cluster[0].zookeeper_endpoint, auth_data=[("digest", zookeeper_server.SUPER)])

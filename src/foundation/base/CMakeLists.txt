@@ -1,6 +1,6 @@
 witan_module(
   NAME foundation/base
-  SOURCES lasting_warning.cc
+  SOURCES lasting_warning.cc runtime_additions.cc
           blob.cc chain.cc check.cc coding.cc crc32c.cc digest.cc json.cc log.cc planted.cc
           printable.cc result.cc rng.cc utf8.cc x509.cc
   HEADERS lasting_warning.h

@@ -18,7 +18,7 @@ def symbols(prefix):
 def layouts(include):
     """The size of each class of the headers in `include`, and the offset, type and name of each of its fields."""
     program = "".join(f"#include <witan/{header.name}>\n" for header in sorted(include.glob("witan/*.h")))
-    dump = run("clang++-19", "-std=c++20", "-fsyntax-only", f"-I{include}", "-Xclang", "-fdump-record-layouts-complete",
+    dump = run("clang++-22", "-std=c++20", "-fsyntax-only", f"-I{include}", "-Xclang", "-fdump-record-layouts-complete",
                "-xc++", "-", input=program)
     dump = re.sub(r" at /.*?:\d+:\d+\)", ")", dump)  # clang names an anonymous union by its file and line
     records = re.findall(r"Record Layout\n +0 \| (?:struct|class) (witan::[\w:]+)\n(.*?)\]\n\n", dump, re.DOTALL)

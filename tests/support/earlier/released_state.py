@@ -102,7 +102,7 @@ def without_new_fields(got, expected):
             got = got | {"TaggedAddresses": {}}  # null is a corrected result
         return {name: without_new_fields(got[name], expected[name]) for name in got.keys() & expected.keys()}
     if isinstance(got, list) and isinstance(expected, list) and len(got) == len(expected):
-        return list(map(without_new_fields, got, expected))
+        return list(map(without_new_fields, got, expected, strict=True))
     return got
 
 

@@ -1,9 +1,9 @@
 """Lets a program apply given commands as its log, and returns the whole state that results."""
 
 import struct
+from compression import zstd
 
 import crc32c
-import zstandard
 
 from earlier import releases
 from waiting import eventually
@@ -32,7 +32,7 @@ def state_in(snapshot):
     data, state = snapshot.read_bytes(), b""
     at = 20 + struct.unpack_from("<I", data, 12)[0]
     while (lengths := struct.unpack_from("<II", data, at))[0]:
-        state += zstandard.decompress(data[at + 12 : at + 12 + lengths[0]], lengths[1])
+        state += zstd.decompress(data[at + 12 : at + 12 + lengths[0]])
         at += 12 + lengths[0]
     return state
 

@@ -1,0 +1,26 @@
+"""The files of a build with GCC 16's library work with the C++ runtime and the programs of Debian 12's GCC."""
+
+import re
+
+import pytest
+
+import library_package
+from library_package import run
+
+LATEST_VERSIONS = {"GLIBCXX": (3, 4, 30), "CXXABI": (1, 3, 13), "GCC": (12, 0, 0)}
+
+
+@pytest.mark.parametrize("file", ["witan", "src/client/library/libwitan.so"])
+def test_no_function_of_a_later_runtime_is_needed(file):
+    listing = run("nm", "--dynamic", "--undefined-only", library_package.build_directory() / file)
+    needed = re.findall(rf"(\S+)@({'|'.join(LATEST_VERSIONS)})_([\d.]+)", listing)
+    later = [name for name, part, version in needed if tuple(map(int, version.split("."))) > LATEST_VERSIONS[part]]
+    assert needed and not later, "add these to src/foundation/base/runtime_additions.cc"
+
+
+@pytest.mark.parametrize("compiler", ["/usr/bin/g++", "g++"], ids=["debian", "default"])
+def test_the_library_wakes_a_program_that_waits_for_its_stop_callback(make_cluster, tmp_path, compiler):
+    library_package.install(tmp_path)
+    source, program = library_package.PROGRAMS / "stop_waiter.cc", tmp_path / "stop_waiter"
+    library_package.compile_program(tmp_path, source, program, compiler, "c++20")
+    assert run(program, make_cluster()[0].endpoint, timeout=45) == "waited"
