@@ -53,7 +53,7 @@ def test_bad_tokens_are_refused_with_their_cause(server):
         Key().sign(): "no key", f"{head}.{KEY.sign(service='db').split('.')[1]}.{signature}": "no key",
         f"{head}.{claims}.": "no key", f"{head}.{claims}": "no signed JWT", "": "no signed JWT",
         jwt.encode({"aud": "consul", "iat": now}, None, "none"): "algorithm",
-        jwt.encode({"aud": "consul", "iat": now}, "secret", "HS256"): "algorithm",
+        jwt.encode({"aud": "consul", "iat": now}, jwt.Key.load("s" * 32, "HS256"), "HS256"): "algorithm",
         KEY.sign(exp=now - 90): "expired", KEY.sign(exp=now - 90, EXP=now + 90): "expired",
         KEY.sign(exp=None, iat=now - 300): "expired", KEY.sign(exp=None, iat=None): "no expiration",
         KEY.sign(exp="never"): "no number", KEY.sign(nbf=now + 300): "not valid yet",

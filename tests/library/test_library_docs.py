@@ -31,7 +31,7 @@ def prefix(tmp_path_factory):
     return prefix
 
 
-@pytest.mark.parametrize("page, source, printed", programs(PAGES))
+@pytest.mark.parametrize("page, source, printed", list(programs(PAGES)))
 def test_program_prints_what_the_page_says(prefix, recommended, page, source, printed):
     app = Page(page).application(recommended)
     (app.folder / "program.cc").write_text(source)
@@ -39,7 +39,7 @@ def test_program_prints_what_the_page_says(prefix, recommended, page, source, pr
     assert app.execute("./program").stdout == printed
 
 
-@pytest.mark.parametrize("page, source, printed", programs([harness.REPOSITORY / "README.md"]))
+@pytest.mark.parametrize("page, source, printed", list(programs([harness.REPOSITORY / "README.md"])))
 def test_program_for_a_trial_server_prints_what_the_page_says(prefix, subject, tmp_path, page, source, printed):
     assert "127.0.0.1:2379" in source, page
     (tmp_path / "program.cc").write_text(source.replace("127.0.0.1:2379", subject.endpoints))

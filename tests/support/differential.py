@@ -40,7 +40,7 @@ def strip_headers(message):
     for field, value in message.ListFields():
         if field.message_type is None:
             continue
-        for part in value if field.label == field.LABEL_REPEATED else [value]:
+        for part in value if field.is_repeated else [value]:
             strip_headers(part)
 
 

@@ -57,7 +57,7 @@ def unpack(release):
 def check_logins(recorded, member, part):
     def log_in(team):
         claims = {"iss": "fixture", "aud": "consul", "nbf": 1, "exp": 7_000_000_000, "service": part, "teams": [team]}
-        bearer = jwt.encode(claims, (member.directory / "jwt.key").read_text(), "EdDSA")
+        bearer = jwt.encode(claims, jwt.Key.load((member.directory / "jwt.key").read_text(), "EdDSA"), "EdDSA")
         return member.call("POST", "/v1/acl/login", {"AuthMethod": part, "BearerToken": bearer})
 
     def put(secret, path, body):

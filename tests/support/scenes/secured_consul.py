@@ -76,7 +76,7 @@ class Key:
         """A claim that is None is omitted."""
         claims = {"aud": "consul", "service": "web", "iat": int(time.time()), "exp": int(time.time()) + 600} | claims
         present = {name: value for name, value in claims.items() if value is not None}
-        return jwt.encode(present, self.key, self.algorithm, {"kid": self.id})
+        return jwt.encode(present, jwt.Key.load(self.key, self.algorithm), self.algorithm, {"kid": self.id})
 
 
 class KeyServer(http.server.ThreadingHTTPServer):
