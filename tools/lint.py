@@ -162,7 +162,9 @@ def clang_tidy(files: list[str], analysis: Sequence[str]) -> bool:
     generated = ROOT / "build/tidy/generated"
     folders = (ROOT / "src", ROOT / "include", generated, generated / "foundation/proto/etcd")
     command += ["--extra-arg=-Wno-error", *(f"--extra-arg=-I{folder}" for folder in folders)]
-    command += analysis
+    # Without this, clang-tidy takes the standard library of the system's own GCC.
+    gcc = Path(project.output_of("g++", "-print-libgcc-file-name").strip()).parent
+    command += [f"--extra-arg=--gcc-install-dir={gcc}", *analysis]
     cache = lint_cache.LintCache(lint_cache.default_folder(), ROOT, files)
     program = Path(shutil.which(CLANG_TIDY) or "").stat()
     settings = [command, program.st_size, program.st_mtime, (ROOT / ".clang-tidy").read_text()]

@@ -13,6 +13,7 @@
 #include "api/consul/router.h"
 #include "api/consul/testing/test_member.h"
 #include "core/store/acl.h"
+#include "foundation/base/check.h"
 #include "foundation/base/rng.h"
 
 namespace witan::api::consul {
@@ -96,7 +97,9 @@ TEST(Visibility, IsEqualOnlyForEqualBodies) {
     wire::Http1Request http;
     http.method = "GET";
     http.target = "/v1/" + path;
-    auto [endpoint, request] = route(http, agent, view.options()).value();
+    auto routed = route(http, agent, view.options());
+    CHECK(routed.has_value());
+    auto& [endpoint, request] = *routed;
     if (endpoint->internal) endpoint = convert_to_shared_fetch(request, view);
     std::map<std::string, std::string> bodies;
     for (size_t i = 0; i < kCallers; ++i) {
