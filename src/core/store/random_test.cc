@@ -305,7 +305,10 @@ std::string text(const std::vector<KeyVersion>& items) {
   return out;
 }
 std::string text(const std::monostate&) { return "done"; }
-std::string text(const PutResult& r) { return r.previous ? "put " + text({{Blob("?"), r.previous}}) : "put"; }
+std::string text(const PutResult& r) {
+  if (!r.previous) return "put";
+  return "put " + text({{Blob("?"), r.previous}});
+}
 std::string text(const DeleteResult& r) { return fmt::format("deleted {} {}", r.deleted, text(r.previous)); }
 std::string text(const RangeResult& r) {
   return fmt::format("range {} {} @{} {}", r.count, r.more, r.revision, text(r.items));
