@@ -52,7 +52,12 @@ def end_of(watch):
     return ended.value.error
 
 
-def test_leader_whose_large_packets_are_dropped_gives_way(cluster, app):
+def test_leader_whose_large_packets_are_dropped_gives_way(make_recommended):
+    """Has a cluster of its own, because a complaint about this fault counts for 20 s after its end. The next test's
+    fault would be a second one, and would depose a sound leader."""
+    cluster = make_recommended(3)
+    app = cluster.grant("app", "--write", "/app/")
+    cluster.settles()
     leader = cluster.leader()
     with lasting_faults.dropping_large_packets(leader, cluster.members) as dropped:
         app.retry(f"witan put /app/large {LARGE}")
