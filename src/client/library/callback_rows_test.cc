@@ -21,6 +21,11 @@
 #include "witan/troubles.h"
 #include "witan/witan.h"
 
+// The stage owns the objects that the helpers return, but g++ suspects each temporary argument.
+#ifndef __clang__
+#pragma GCC diagnostic ignored "-Wdangling-reference"
+#endif
+
 namespace witan::callback_contract_test {
 namespace {
 

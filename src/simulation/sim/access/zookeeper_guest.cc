@@ -71,8 +71,8 @@ void ZookeeperGuest::start() {
     if (waiting_.size() > 20 || rng_.chance(1, 100)) return reconnect();
     const std::string path = fmt::format("{}{}", kGuestPrefix, rng_.below(kGuestKeys));
     const auto kind = static_cast<verify::ZnodeOp::Kind>(rng_.below(3));
-    ask(rng_.chance(1, 2) ? Request{.kind = Request::Kind::Data, .path = path}
-                          : Request{.kind = Request::Kind::Write, .ops = {{.kind = kind, .path = path}}});
+    if (rng_.chance(1, 2)) return ask(Request{.kind = Request::Kind::Data, .path = path});
+    ask(Request{.kind = Request::Kind::Write, .ops = {{.kind = kind, .path = path}}});
   });
 }
 
