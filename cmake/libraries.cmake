@@ -13,6 +13,12 @@ function(witan_pkg_config NAME MODULE)
   add_library(witan::${NAME} ALIAS PkgConfig::witan_${NAME})
 endfunction()
 
+# CMake also searches its own prefix. That of conda-forge has a second OpenSSL, which the program would then load.
+cmake_path(SET prefix_of_cmake NORMALIZE "${CMAKE_ROOT}/../..")
+if(PROJECT_IS_TOP_LEVEL AND EXISTS "${prefix_of_cmake}/conda-meta")
+  list(APPEND CMAKE_SYSTEM_IGNORE_PREFIX_PATH "${prefix_of_cmake}")
+endif()
+
 # The client library needs only these libraries. docs/operate/install.md lists their packages.
 find_package(Threads REQUIRED)
 find_package(fmt REQUIRED)

@@ -32,6 +32,7 @@ unshare --net bash -ec '
   ip link set lo up
   ./dev run &
   until curl -sf 127.0.0.1:2379/health; do kill -0 $!; sleep 1; done
+  test -z "$(ldd build/release/witan | grep toolchain)"
   build/release/witan put /greeting hello
   test "$(etcdctl get /greeting --print-value-only)" = hello
   curl -sf 127.0.0.1:2379/ui/main.js > /dev/null
