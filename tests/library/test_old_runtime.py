@@ -4,6 +4,7 @@ import re
 
 import pytest
 
+import harness
 import library_package
 from library_package import run
 
@@ -24,3 +25,21 @@ def test_the_library_wakes_a_program_that_waits_for_its_stop_callback(make_clust
     source, program = library_package.PROGRAMS / "stop_waiter.cc", tmp_path / "stop_waiter"
     library_package.compile_program(tmp_path, source, program, compiler, "c++20")
     assert run(program, make_cluster()[0].endpoint, timeout=45) == "waited"
+
+
+# The store without a notification stands for a program of g++ 12, whose wake does not reach the library's futex.
+UNWOKEN = """
+#include <atomic>
+#include <thread>
+int main() {
+  std::atomic<int> value = 0;
+  const std::jthread other([&] { std::this_thread::sleep_for(std::chrono::milliseconds(300)); value = 1; });
+  value.wait(0);
+}
+"""
+
+
+def test_a_wait_ends_although_its_wake_is_lost(tmp_path):
+    additions = harness.REPOSITORY / "src/foundation/base/runtime_additions.cc"
+    run("g++", "-std=c++23", "-o", tmp_path / "unwoken", additions, "-xc++", "-", input=UNWOKEN)
+    run(tmp_path / "unwoken", timeout=30)
