@@ -21,7 +21,7 @@ class Stage:
     def __init__(self, server, client, stack, first_call):
         self.server, self.client, self.stack, self.first_call = server, client, stack, first_call
         self.session, self.calls = client.session(ttl=600), 0
-        self.kept, self.seen = [], []
+        self.kept, self.seen, self.threads = [], [], []
         self.failure = lambda: self.seen  # shows the exception of a handler
 
     def hook(self, result=None):
@@ -45,7 +45,14 @@ class Stage:
             except witan.Error as error:
                 self.seen.append(error)
 
-        threading.Thread(target=record, daemon=True).start()
+        self.threads.append(threading.Thread(target=record, daemon=True))
+        self.threads[-1].start()
+
+    def join_calls(self):
+        """A participant needs its server to stop. Without it, the participant dials the port for a whole TTL."""
+        for thread in self.threads:
+            thread.join(60)
+            assert not thread.is_alive(), "a call or a Runner has not ended"
 
     def start(self, runner):
         self.run(self.keep(runner).run)
@@ -260,8 +267,9 @@ def test_function_survives_each_mishap(witan_server, client, caplog, place, outl
             raise RuntimeError(MISHAP)
 
     with contextlib.ExitStack() as stack:
-        stack.callback(released.set)
         stage = Stage(witan_server, client, stack, first_call)
+        stack.callback(stage.join_calls)
+        stack.callback(released.set)
         ROWS[place](stage)
         assert entered.wait(60) and facts == {"blocks faults": False, "has called": True}
         client.session().lock("/other", 60)  # needs a new lease
