@@ -1,6 +1,7 @@
 // The rise of the feature level and the check of replays, on whole members (core C5).
 #include "core/store/feature_level.h"
 
+#include <set>
 #include <string>
 #include <variant>
 #include <vector>
@@ -51,6 +52,40 @@ TEST(LevelRise, ANewClusterDoesNotWaitForItsLastFounder) {
   cluster[1].start();
   let_run(cluster);
   EXPECT_EQ(level_on_disk(cluster[0]), store::kFeatureLevel);
+}
+
+// The grants wait at all members before the first election, so they would otherwise precede the marks in the log.
+TEST(LevelRise, AClusterThatIsFoundedLaterRepeatsNoLeaseId) {
+  std::set<int64_t> ids;
+  for (const int founded_s : {0, 10}) {
+    Cluster cluster(3);
+    cluster.run_until([] { return false; }, seconds(founded_s));
+    cluster.start();
+    for (size_t i = 0; i < cluster.size(); ++i) {
+      cluster[i].client().propose(Caller::member(), store::LeaseGrant{.ttl_ms = 600'000}, [&ids](Outcome outcome) {
+        ids.insert(std::get<store::LeaseGrantResult>(std::get<Done>(outcome).reply.result).id.value);
+      });
+    }
+    let_run(cluster);
+  }
+  EXPECT_EQ(ids.size(), 6u);
+}
+
+TEST(LevelRise, SessionsOpenAfterProposalsHaveWaitedForTheFirstRise) {
+  constexpr store::SessionOpen kOpen{.member_number = 1, .ttl_ms = 60'000};
+  Cluster cluster(3);
+  cluster.start();
+  EXPECT_TRUE(std::holds_alternative<NotApplied>(cluster.propose(cluster[0], kOpen).value()));
+  EXPECT_TRUE(is_done(cluster.put(cluster[0], "k", "v")));
+  EXPECT_TRUE(is_done(cluster.propose(cluster[0], kOpen)));
+}
+
+TEST(LevelRise, ANewClusterWhoseLevelIsHeldAnswersItsFirstWrite) {
+  Cluster cluster(3);
+  cluster[2].set_max_feature_level(store::kFeatureOfGrants);
+  cluster.start();
+  EXPECT_TRUE(is_done(cluster.put(cluster[0], "k", "v")));
+  EXPECT_EQ(level_on_disk(cluster[0]), store::kFeatureOfGrants);
 }
 
 TEST(LevelRise, OneMemberHoldsTheLevelAndNewerFeaturesAreRefused) {

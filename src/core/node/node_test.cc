@@ -587,7 +587,10 @@ class SessionNotes final : public ChangeListener {
 
 // This member has not applied the entries that moved and ended the sessions, but must report them to its connections.
 TEST(Digests, RebuiltStateReportsMovedAndEndedSessions) {  // core L5e
-  Cluster cluster(3, with_snapshots);
+  Cluster cluster(3, [](Options& options) {
+    with_snapshots(options);
+    options.max_feature_level = store::kFeatureOfFreshIds - 1;  // so that the wrong state allocates the same ids
+  });
   cluster.start();
   Member* leader = cluster.leader();
   ASSERT_NE(leader, nullptr);

@@ -362,6 +362,9 @@ Applied Store::apply(uint64_t index, const Command& command, bool want_reply, si
 void Store::raise_level(uint32_t level) {
   if (state_->level() < kFeatureOfRecovery) state_->znode_history_since = state_->revision;
   if (state_->level() < kFeatureOfTenants && level >= kFeatureOfTenants) state_->prefix_quotas.record_excess();
+  if (state_->level() < kFeatureOfFreshIds && level >= kFeatureOfFreshIds) {
+    state_->leases.skip_ids_by_clock(state_->largest_stamp);
+  }
   assume_first_level(level);
   state_->marked_level = std::max(state_->marked_level, level);
   state_->access.follow_level(state_->level());

@@ -45,6 +45,8 @@ inline constexpr uint32_t kFeatureOfDenials = 11;
 inline constexpr uint32_t kFeatureOfGrants = 12;
 // The record of the backups says whether the newest one is an unconfirmed download (core B8).
 inline constexpr uint32_t kFeatureOfDownloads = 13;
+// The mark that reaches this level skips lease ids by the clock (core L1a).
+inline constexpr uint32_t kFeatureOfFreshIds = 13;
 inline constexpr uint32_t kFeatureLevel = 13;  // the highest level that this program supports
 
 // A mark is the entry that states a level: the command Nothing with that level in its header. So a program without

@@ -111,6 +111,18 @@ TEST(FeatureLevel, TheFirstMarkStatesTheLevelAndLaterMarksOnlyRaiseIt) {
   EXPECT_EQ((*restored)->first_level(), 2u);
 }
 
+TEST(FeatureLevel, OnlyTheMarkThatReachesLevel13SkipsLeaseIds) {
+  Tester t;
+  const auto grant_after_mark = [&t](uint32_t level) {
+    t.store.apply(t.store.applied_index() + 1, {.header = {.feature_level = level, .stamp = WallTime{1000}}}, false);
+    return std::get<LeaseGrantResult>(t.apply(LeaseGrant{.ttl_ms = 5000}).reply.result).id.value;
+  };
+  const int64_t first = grant_after_mark(12);
+  EXPECT_EQ(first, 0x6d00'0000'0000'0001);
+  EXPECT_EQ(grant_after_mark(13), first + 127'001);
+  EXPECT_EQ(grant_after_mark(13), first + 127'002);
+}
+
 TEST(FeatureLevel, DigestAndSnapshotFormatAreThoseOfTheReleaseOfTheLevel) {
   Store store;
   const Digest unmarked = store.digest();

@@ -50,6 +50,14 @@ LeaseId LeaseTable::allocate_session(uint32_t member_number, uint32_t salt) {
   }
 }
 
+void LeaseTable::skip_ids_by_clock(WallTime stamp) {
+  // More leases than a cluster grants in a millisecond. The number is odd, so that the low 32 bits, which the ids of
+  // ZooKeeper's sessions use, repeat as late as possible.
+  constexpr uint64_t kLeasesPerMs = 127;
+  constexpr int64_t kLatestMs = 9'000'000'000'000;  // the year 2255; a wrong clock must not use up the ids
+  skip_ids(static_cast<uint64_t>(std::clamp<int64_t>(stamp.ms, 0, kLatestMs)) * kLeasesPerMs);
+}
+
 void LeaseTable::insert(LeaseId id, LeaseRow row) {
   row.holder = share(row.holder);
   rows_.insert(id, row);

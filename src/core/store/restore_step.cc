@@ -11,10 +11,6 @@ namespace {
 constexpr Revision kHighestJump{9'000'000'000'000'000};
 static_assert(kHighestJump.value < int64_t{1} << 53);
 
-// More leases than a cluster grants in a millisecond. The number is odd, so that the low 32 bits, which the ids of
-// ZooKeeper's sessions use, repeat as late as possible.
-constexpr uint64_t kLeasesPerMs = 127;
-
 template <class... Bodies>
 bool is_any_of(const Body& body) {
   return (std::holds_alternative<Bodies>(body) || ...);
@@ -57,7 +53,7 @@ void jump_revision(State& state, Revision above) {
   state.compacted = state.revision;
   state.former_acls.compact(state.revision);
   state.restore.skipped.spans.front().before = state.revision;
-  state.leases.skip_ids(static_cast<uint64_t>(bounded_stamp_ms(state)) * kLeasesPerMs);
+  state.leases.skip_ids_by_clock(state.largest_stamp);
   state.restore.plan.jump_above = Revision(0);
 }
 

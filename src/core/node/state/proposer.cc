@@ -93,7 +93,28 @@ void Proposer::send() {
   const Instant now = turns_.waiting() > 0 ? parts_.loop.now() : Instant();
   while (const auto turn = turns_.next(now)) begin_turn(turn->first, turn->second);
   memory_.resize(pending_bytes_);
-  if (!batch_.empty()) consensus_->post(&ConsensusPort::propose, std::exchange(batch_, {}));
+  if (batch_.empty()) return;
+  if (awaits_first_rise()) return hold_batch();
+  consensus_->post(&ConsensusPort::propose, std::exchange(batch_, {}));
+}
+
+// Unlike refused(), begins no new epoch, because ProposalSender would not count that epoch (Proposal::order_epoch).
+void Proposer::hold_batch() {
+  for (Proposal& proposal : std::exchange(batch_, {})) {
+    if (proposal.order_epoch == 0) {
+      pending_.hold(std::move(proposal));
+    } else {
+      resolve(proposal.request, NotApplied{Refusal::NoLeader, "the new cluster is starting"});
+    }
+  }
+}
+
+bool Proposer::awaits_first_rise() const {
+  const store::Store& store = *parts_.store;
+  if (store.level() >= store::kFeatureOfFreshIds || store.revision() > store::Revision(1)) return false;
+  // The wait has a limit, because a member with an older program or with --max-feature-level prevents the rise.
+  const Duration waited = has_leader_ ? parts_.loop.now() - leader_since_ : Duration::zero();
+  return waited < options_.first_rise;
 }
 
 bool Proposer::hold_read(ClientId client, ReadRequest& read) {
@@ -234,7 +255,7 @@ void Proposer::on_raft_status(const raft::Status& before, const raft::Status& no
 
 void Proposer::send_held() {
   for (const uint64_t request : pending_.take_abandoned()) resolve(request, abandoned());
-  if (!has_leader_) return;
+  if (!has_leader_ || awaits_first_rise()) return;
   std::vector<Proposal> held = pending_.take_held();
   if (!held.empty()) consensus_->post(&ConsensusPort::propose, std::move(held));
 }

@@ -31,6 +31,7 @@ class Proposer final : public ProposalOutcomes {
     MemberId self;
     uint64_t incarnation = 0;  // of this process
     Duration timeout;
+    Duration first_rise;     // the longest wait of awaits_first_rise(), counted from the election of a leader
     size_t max_pending = 0;  // further proposals are refused
     env::MemoryBudget memory;
   };
@@ -89,6 +90,10 @@ class Proposer final : public ProposalOutcomes {
   // Fails all waiting proposals, and refuses later ones.
   void stop();
 
+  // True while a new cluster is expected to reach kFeatureOfFreshIds. Proposals are treated as if there were no leader,
+  // because an earlier grant would get the id of a lease of a former cluster (core L1a).
+  bool awaits_first_rise() const;
+
   Instant leader_since() const { return leader_since_; }  // see View
   size_t pending() const { return pending_.size(); }
   uint64_t failed() const { return failed_; }  // since the start
@@ -99,6 +104,8 @@ class Proposer final : public ProposalOutcomes {
   bool is_crowded_by(std::string_view sender) const;
   // Adds a proposal that has waited to the batch, unless the proposal must not be sent any more.
   void begin_turn(uint64_t request, const WriteTurns::Pass& pass);
+  // Keeps the batch for send_held(). Ordered proposals fail instead, because they never wait for a leader.
+  void hold_batch();
   // Removes a proposal, and returns its pass and its memory.
   std::optional<PendingProposals::PendingProposal> take(uint64_t request);
   void resolve(uint64_t request, Outcome outcome);

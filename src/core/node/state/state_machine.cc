@@ -24,10 +24,16 @@ StateMachine::StateMachine(StateMachineOptions options, std::unique_ptr<store::S
       reads_(loop, options_.request_timeout, milliseconds(20)),
       leases_(loop, options_.election, options_.session_allowance, reads_, logger.named("lease")),
       lease_ends_(loop, options_.request_timeout, subscribers_, leader_proposer()),
-      proposer_({options_.self, options_.incarnation, options_.request_timeout, options_.max_pending, options_.memory},
-                {loop, store_, subscribers_, lease_ends_, times_,
-                 [this](ClientId client, ReadRequest read) { serve(client, std::move(read)); }},
-                applied.index, applied.term),
+      proposer_(
+          {.self = options_.self,
+           .incarnation = options_.incarnation,
+           .timeout = options_.request_timeout,
+           .first_rise = options_.max_feature_level >= store::kFeatureOfFreshIds ? 2 * options_.election : Duration(),
+           .max_pending = options_.max_pending,
+           .memory = options_.memory},
+          {loop, store_, subscribers_, lease_ends_, times_,
+           [this](ClientId client, ReadRequest read) { serve(client, std::move(read)); }},
+          applied.index, applied.term),
       digest_checker_(options_.self, options_.election, digest_actions(), logger.named("audit")),
       upkeep_({.self = options_.self,
                .auto_compaction = options_.auto_compaction,
@@ -180,6 +186,7 @@ void StateMachine::on_mark(uint32_t level_before) {
     logger_.info("the feature level is {} from entry {} on", store_->level(), applied_);
     announce_view();
     if (level_raiser_.leading()) upkeep_.propose_settings(*store_);
+    proposer_.send_held();
   }
   level_raiser_.marked();
   report_ready();
@@ -436,7 +443,7 @@ void StateMachine::check_ready() {
 // A leader completes a rise of the level first, so that its first clients can use all features.
 void StateMachine::report_ready() {
   const bool rising = raft_status_.role == raft::Role::Leader && (!level_raiser_.leading() || level_raiser_.busy());
-  if (!ready_ || !caught_up_ || rising || restore_steps_.awaits_jump(*store_)) return;
+  if (!ready_ || !caught_up_ || rising || proposer_.awaits_first_rise() || restore_steps_.awaits_jump(*store_)) return;
   if (store_->level() > options_.max_feature_level) {
     logger_.warn("the feature level is {} and never falls: --max-feature-level {} only prevents a further rise",
                  store_->level(), options_.max_feature_level);

@@ -41,6 +41,8 @@ void Member::start() {
   CHECK(opened.has_value(), "{}", opened.error().message);
   node_ = std::move(*opened);
   client_ = node_->make_client(loop);
+  ready_ = false;
+  node_->on_ready([this] { ready_ = true; });
   node_->on_fatal([this](Error error) { fatal_ = std::move(error); });
   node_->on_removed([this](Error error) { fatal_ = std::move(error); });
   const auto started = node_->start();
@@ -89,6 +91,7 @@ Member* Cluster::leader(Duration patience) {
         for (const auto& member : members_) {
           if (!member->running()) continue;
           const Status seen = status(*member);
+          if (seen.revision == store::Revision(1) && !member->ready()) return false;
           const auto named =
               std::ranges::find_if(members_, [&](const auto& m) { return m->running() && m->id() == seen.leader; });
           if (named == members_.end() || (found != nullptr && found != named->get())) return false;

@@ -32,6 +32,7 @@ class Member {
   void kill();  // as kill -9: unsynced bytes stay on the disk
   void stop(Task done) { node_->stop(std::move(done)); }
   bool running() const { return node_ != nullptr; }
+  bool ready() const { return ready_; }  // see Node::on_ready()
 
   Client& client() { return *client_; }
   // Sets the difference of the wall clock until the process ends.
@@ -63,6 +64,7 @@ class Member {
   Process* process_ = nullptr;  // the last one; belongs to `base_`
   std::unique_ptr<Node> node_;
   std::unique_ptr<Client> client_;
+  bool ready_ = false;
   std::optional<Error> fatal_;
 };
 
@@ -77,7 +79,8 @@ class Cluster {
   TestLoop& loop() { return loop_; }
   TestNetwork& network() { return network_; }
 
-  // Waits until all running members report the same leader. nullptr: they did not within `patience`.
+  // Waits until all running members report the same leader, and until those of a new cluster are ready (core L1a).
+  // nullptr: they did not within `patience`.
   Member* leader(Duration patience = seconds(30));
   // Proposes a put at `member` and returns its outcome. nullopt: there was none within `patience`.
   std::optional<Outcome> put(Member& member, std::string_view key, std::string_view value,
