@@ -3,6 +3,7 @@ import java.util.Collections;
 import java.util.HashSet;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.concurrent.CompletableFuture;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.x.discovery.ServiceCache;
 import org.apache.curator.x.discovery.ServiceDiscovery;
@@ -22,6 +23,20 @@ final class DiscoveryChecks {
         report.check("discovery: registration and unregistration", DiscoveryChecks::registration);
         report.check("discovery: a service cache and a provider follow the instances", DiscoveryChecks::following);
         report.check("discovery: instances end with their session", DiscoveryChecks::sessions);
+    }
+
+    /**
+     * Returns a client whose listeners have received CONNECTED. A discovery that receives this event deletes its
+     * instances and creates them again, so a query could miss an instance.
+     */
+    private static CuratorFramework connected(Fixture fixture) throws Exception {
+        CuratorFramework client = fixture.unstarted(builder -> builder);
+        CompletableFuture<Thread> notifier = new CompletableFuture<>();
+        client.getConnectionStateListenable().addListener((self, state) -> notifier.complete(Thread.currentThread()));
+        client.start();
+        Fixture.eventually("the client has connected, and waits for its next event",
+            () -> notifier.isDone() && notifier.get().getState() == Thread.State.TIMED_WAITING);
+        return client;
     }
 
     static ServiceDiscovery<String> discovery(Fixture fixture, CuratorFramework client) throws Exception {
@@ -51,7 +66,7 @@ final class DiscoveryChecks {
 
     private static void registration(Fixture fixture) throws Exception {
         CuratorFramework reader = fixture.client();
-        ServiceDiscovery<String> offers = discovery(fixture, fixture.client());
+        ServiceDiscovery<String> offers = discovery(fixture, connected(fixture));
         ServiceDiscovery<String> asks = discovery(fixture, reader);
         ServiceInstance<String> one = instance("one", "1");
         offers.registerService(one);
@@ -71,8 +86,8 @@ final class DiscoveryChecks {
     }
 
     private static void following(Fixture fixture) throws Exception {
-        ServiceDiscovery<String> offers = discovery(fixture, fixture.client());
-        ServiceDiscovery<String> asks = discovery(fixture, fixture.client());
+        ServiceDiscovery<String> offers = discovery(fixture, connected(fixture));
+        ServiceDiscovery<String> asks = discovery(fixture, connected(fixture));
         ServiceCache<String> cache = cache(fixture, asks);
         ServiceProvider<String> provider = fixture.closing(asks.serviceProviderBuilder().serviceName(SERVICE)
             .providerStrategy(new RoundRobinStrategy<>()).build());
@@ -91,10 +106,10 @@ final class DiscoveryChecks {
     }
 
     private static void sessions(Fixture fixture) throws Exception {
-        CuratorFramework dies = fixture.client();
+        CuratorFramework dies = connected(fixture);
         discovery(fixture, dies).registerService(instance("dies", "1"));
-        discovery(fixture, fixture.client()).registerService(instance("lives", "2"));
-        ServiceCache<String> cache = cache(fixture, discovery(fixture, fixture.client()));
+        discovery(fixture, connected(fixture)).registerService(instance("lives", "2"));
+        ServiceCache<String> cache = cache(fixture, discovery(fixture, connected(fixture)));
         Fixture.eventually("both are there", () -> cache.getInstances().size() == 2);
         // Close only the client, not its discovery, so that only the end of the session deletes the instance.
         dies.close();
