@@ -108,6 +108,20 @@ def test_signals_for_all_processes_spend_no_attempt(start, tmp_path, number):
     assert states(queue) == [("waiting", 0), ("waiting", 0), ("done", 1)]
 
 
+def test_signal_that_another_thread_receives_spends_no_attempt(start, client):
+    """The task starts early in a sleep of the main thread, which alone runs the handler of the signal."""
+    call(client.queue("q"), "signalled")
+    queue, worker = start("q", more="""
+import signal, threading
+@queue.task
+def signalled():
+    signal.pthread_kill(threading.get_ident(), signal.SIGTERM)
+    raise OSError("the child process has ended")
+""")
+    assert worker.wait(60) == 0
+    assert states(queue) == [("waiting", 0)]
+
+
 def test_sighup_stops_the_worker_in_order(start, tmp_path):
     queue, worker = start("q", more="import signal; signal.signal(signal.SIGHUP, signal.SIG_DFL)")
     call(queue, "waits")

@@ -12,8 +12,10 @@ from typing import Any
 
 from witan import _native
 
-# A signal that another thread has received does not interrupt the wait of the main thread.
-LONGEST_SLEEP_S = 0.5
+_LONGEST_SLEEP_S = 0.5
+# A signal that another thread has received does not interrupt the sleep of the main thread, which runs its handler.
+# That handler must stop a worker within the 0.25 s for which the worker defers a failure (docs/reference/tasks.md).
+_LONGEST_SLEEP_OF_MAIN_S = 0.05
 # Threads with a bell of their own wake up sooner. Further threads share one bell.
 _MOST_OWN_BELLS = 32
 
@@ -97,7 +99,7 @@ class _SharedBell(_Switchboard):
 
     def _serve(self) -> None:
         while True:
-            _await_ring(self.bell, LONGEST_SLEEP_S)
+            _await_ring(self.bell, _LONGEST_SLEEP_S)
             self._notify()
             with self._lock:
                 if not self._listeners:
@@ -130,6 +132,9 @@ class Sleeper:
             self._bells.shared.listen(channel, self._rung.set)
 
     def sleep(self, seconds: float) -> None:
+        """May return early, also without a ring."""
+        is_main = threading.get_ident() == threading.main_thread().ident
+        seconds = min(seconds, _LONGEST_SLEEP_OF_MAIN_S if is_main else _LONGEST_SLEEP_S)
         if self._rung is None:
             _await_ring(self.bell, seconds)
             self.bell.silence()

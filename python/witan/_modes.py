@@ -11,7 +11,7 @@ from collections.abc import Coroutine
 from typing import Any, TypeVar
 
 from witan import _native
-from witan._bells import LONGEST_SLEEP_S, LoopBell, Sleeper
+from witan._bells import LoopBell, Sleeper
 
 News = tuple[Any, ...] | None  # one value; empty: the channel has ended; None: the time is over
 
@@ -40,7 +40,7 @@ class Blocking:
         sleeper = Sleeper(channel)
         try:
             while (news := _native.read(channel, sleeper.bell, peeks)) is None and (left := time_until(deadline)) > 0:
-                sleeper.sleep(min(left, LONGEST_SLEEP_S))
+                sleeper.sleep(left)
             return news
         finally:
             sleeper.end()
