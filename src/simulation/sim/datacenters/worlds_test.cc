@@ -11,7 +11,7 @@ namespace witan::sim::datacenters {
 
 TEST(Datacenters, NoComponentGrantsARightAfterItsRevocation) {
   std::map<std::string, uint64_t> counts;
-  for (uint64_t seed = 1; seed <= 8; ++seed) {
+  for (uint64_t seed = 1; seed <= 9; ++seed) {
     const Verdict verdict = World(draw_plan(seed)).run();
     ASSERT_TRUE(verdict.violations.empty()) << "seed " << seed << ": " << verify::describe(verdict.violations.front());
     for (const auto& [name, count] : verdict.counts) counts[name] += count;

@@ -1,7 +1,9 @@
 // Worlds of machines with a cluster file, of fixed seeds.
 #include <cstdint>
 #include <map>
+#include <numeric>
 #include <string>
+#include <vector>
 
 #include <gtest/gtest.h>
 
@@ -11,7 +13,10 @@ namespace witan::sim::machines {
 
 TEST(Machines, OneClusterRepairsItselfAndKeepsItsWrites) {
   std::map<std::string, uint64_t> counts;
-  for (uint64_t seed = 1; seed <= 16; ++seed) {
+  std::vector<uint64_t> seeds(16);
+  std::iota(seeds.begin(), seeds.end(), 1);
+  seeds.push_back(65);  // few worlds show the deliberate bug only-old-site-sees-both
+  for (const uint64_t seed : seeds) {
     const Verdict verdict = World(draw_plan(seed)).run();
     ASSERT_TRUE(verdict.violations.empty()) << "seed " << seed << ": " << verify::describe(verdict.violations.front());
     for (const auto& [name, count] : verdict.counts) counts[name] += count;
