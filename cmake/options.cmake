@@ -56,6 +56,10 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
 else()
   # False positive in unity builds: clang reports a local variable that has the same name as one in another source.
   list(APPEND WITAN_WARNINGS -Wthread-safety -Wno-shadow)
+  if(WITAN_SANITIZE OR WITAN_COVERAGE)
+    # GCC's std::find_if asks for an unrolled loop, which clang cannot always make of instrumented code.
+    list(APPEND WITAN_WARNINGS -Wno-pass-failed)
+  endif()
   include(CheckLinkerFlag)
   check_linker_flag(CXX -fuse-ld=lld WITAN_HAS_LLD)
   if(WITAN_HAS_LLD)
