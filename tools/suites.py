@@ -62,6 +62,8 @@ class Tally:
                     self.failures.append(f"{prefix} {name}: {problem}")
                 else:
                     self.skipped += 1
+            elif case.get("name") is None:  # pytest names a case only when its test has ended
+                self.failures.append(f"{prefix}: a test was interrupted")
             else:
                 self.passed += 1
 

@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import sys
 import threading
 from types import SimpleNamespace
 
@@ -56,6 +57,14 @@ def test_binary_that_fails_after_its_last_case_is_a_failure(tmp_path):
 
 def test_passed_binary_without_cases_is_no_failure(tmp_path):
     assert outcome_of(tmp_path, "run", "<testsuites></testsuites>").summary() == "0 passed, 0 failed, 0 skipped"
+
+
+def test_interrupted_test_has_not_passed(tmp_path):
+    (tmp_path / "test_a.py").write_text("def test_one(): pass\ndef test_two(): raise KeyboardInterrupt\n")
+    subprocess.run([sys.executable, "-m", "pytest", "--junitxml=cases.xml"], cwd=tmp_path, check=False)
+    tally = Tally()
+    tally.add_junit(tmp_path / "cases.xml", "tests")
+    assert (tally.passed, tally.failures) == (1, ["tests: a test was interrupted"])
 
 
 TESTS = ["raft", "node", "api/etcd", "api/zookeeper", "sim/0", "sim/1"]
