@@ -104,8 +104,8 @@ class LeaseTable {
     constexpr uint64_t kMaxAllocated = uint64_t{1} << 59;  // half of the limit in snapshot_decoder.cc
     if (allocated_ + count < kMaxAllocated) allocated_ += count;
   }
-  // Skips more ids than a cluster can have granted by `stamp`. Of two equal states, the one that skips later therefore
-  // continues above all ids that the other state has granted meanwhile (core L1a, B7).
+  // Skips more ids for each millisecond of `stamp` than a cluster can grant in that time. So a cluster that is founded
+  // or restored later begins above all ids of its predecessor, unless the clocks were set back (core L1a, B7).
   void skip_ids_by_clock(WallTime stamp);
   int64_t memory_bytes() const;
   // The number of sessions, without ending ones, and the number of keys that sessions own, including ending ones.

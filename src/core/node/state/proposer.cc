@@ -98,7 +98,8 @@ void Proposer::send() {
   consensus_->post(&ConsensusPort::propose, std::exchange(batch_, {}));
 }
 
-// Unlike refused(), begins no new epoch, because ProposalSender would not count that epoch (Proposal::order_epoch).
+// This class and ProposalSender each count the epochs of ordered proposals (Proposal::order_epoch). The sender never
+// sees this batch. So unlike refused(), this function must not begin a new epoch, or the two counts would differ.
 void Proposer::hold_batch() {
   for (Proposal& proposal : std::exchange(batch_, {})) {
     if (proposal.order_epoch == 0) {
@@ -111,8 +112,9 @@ void Proposer::hold_batch() {
 
 bool Proposer::awaits_first_rise() const {
   const store::Store& store = *parts_.store;
+  // A cluster that has written a key is not new, and its upgrade must not pause its clients.
   if (store.level() >= store::kFeatureOfFreshIds || store.revision() > store::Revision(1)) return false;
-  // The wait has a limit, because a member with an older program or with --max-feature-level prevents the rise.
+  // The wait has a limit, because a member prevents the rise if it is silent, is older, or has --max-feature-level.
   const Duration waited = has_leader_ ? parts_.loop.now() - leader_since_ : Duration::zero();
   return waited < options_.first_rise;
 }
