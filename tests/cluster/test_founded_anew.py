@@ -2,8 +2,13 @@
 
 import shutil
 
+import pytest
+from kazoo.client import KazooState
+
 import consul_server
 import zk_client as zk
+from pages.page_commands import Page
+from waiting import eventually
 
 
 def new_lease(user):
@@ -37,3 +42,32 @@ def test_client_of_the_former_cluster_takes_over_no_new_session(tmp_path):
             with zk.connect(member.zookeeper_listen, session=former.session, password=former.password) as again:
                 assert again.session == 0
             assert new.value(zk.exists("/lock")).ephemeral_owner == new.session
+
+
+def fencing_token(user):
+    return int(user.retry("witan lock /shop/lock -- printenv ETCD_LOCK_REV"))
+
+
+@pytest.mark.long
+def test_restore_of_an_empty_backup_raises_tokens_and_ends_old_sessions(make_recommended):
+    """Follows "If there is no backup" in operations.md."""
+    cluster = make_recommended(1, "--heartbeat-ms 20 --election-ms 300")
+    (member,) = cluster.members
+    former = cluster.grant("shop", "--write", "/shop/", "--certificate", "cluster.secret")
+    former.run("for i in $(seq 30); do witan put /shop/stock $i; done")
+    former_token, states = fencing_token(former), []
+    session = former.kazoo(timeout=40, connection_retry={"max_tries": -1, "max_delay": 1})
+    session.get("/shop/stock")
+    session.add_listener(states.append)
+
+    member.wipe()
+    cluster.start()
+    former.witan("put", "/shop/stock", "0", code=1)
+    cluster.operator.run(Page("operate/operations.md").command("backup empty.db"))
+
+    member.wipe()
+    shutil.copy(cluster.operator.folder / "empty.db", member.folder)
+    cluster.start("--restore-from empty.db --hold-writes 100ms")
+    eventually(lambda: KazooState.LOST in states, 60, "the former session has not expired")
+    cluster.operator.run("rm shop.*")
+    assert fencing_token(cluster.grant("shop", "--write", "/shop/", host="later")) > former_token
