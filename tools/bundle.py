@@ -12,10 +12,9 @@ from project import Failed, output_of, say
 from wheel_licenses import CONSOLE_LIBRARIES
 
 OLDEST_GLIBC = (2, 34)
-CONDA_PACKAGES = (
-    "libstdcxx=16.2", "libgcc=16.2", "libxcrypt=4.4",  # Debian's builds of these need a later glibc
-    "openssl=3.5",  # has long-term support, and is faster than Debian's 3.0 (docs/reference/performance.md)
-)
+CONDA_PACKAGES = ("libstdcxx=16.2", "libgcc=16.2", "libxcrypt=4.4")  # Debian's builds of these need a later glibc
+OPENSSL = "openssl=3.5"  # has long-term support, and is faster than Debian's 3.0 (docs/reference/performance.md)
+LATER_OPENSSL = "openssl>=3.6,<4"  # Debian's libcurl needs version 3
 # OpenSSL reads its settings and trusted authorities from PREFIX/ssl, and conda writes that path into the library.
 # With this prefix it is Debian's /usr/lib/ssl. The real prefix may be a folder of any user on the next machine.
 PREFIX_AT_RUN_TIME = "/usr/lib"
@@ -28,12 +27,22 @@ def patchelf(*words: str | Path) -> str:
     return output_of(python_package.tools() / "patchelf", *words)
 
 
+def openssl_for(architecture: str) -> str:
+    """A partial mirror of conda-forge may have only the latest series for an architecture."""
+    if portable_build.conda_has(architecture, OPENSSL):
+        return OPENSSL
+    say(f"warning: conda-forge has no {OPENSSL} for {architecture}, so the archive gets a later series, whose support "
+        "may have ended; its SBOM has the version")
+    return LATER_OPENSSL
+
+
 def conda_runtime(architecture: str) -> Path:
     """Installs the packages afresh, so that each archive has OpenSSL's latest corrections."""
     prefix = portable_build.folder_of(architecture, "runtime")
     say(f"installing the C++ runtime and OpenSSL for {architecture} in {prefix}")
     shutil.rmtree(prefix, ignore_errors=True)
-    portable_build.install_from_conda(architecture, prefix, "--relocate-prefix", PREFIX_AT_RUN_TIME, *CONDA_PACKAGES)
+    portable_build.install_from_conda(architecture, prefix, "--relocate-prefix", PREFIX_AT_RUN_TIME, *CONDA_PACKAGES,
+                                      openssl_for(architecture))
     return prefix
 
 

@@ -1,6 +1,7 @@
 """Builds the programs of the release archive, in build/portable/ARCHITECTURE."""
 
 import hashlib
+import json
 import os
 import re
 import shutil
@@ -36,11 +37,19 @@ def update_system(architecture: str) -> None:
             shutil.rmtree(folder_of(architecture, part), ignore_errors=True)
 
 
+def micromamba(command: str, architecture: str, *arguments: str | Path) -> str:
+    """Without --quiet, which would also hide the reason of a failure."""
+    return output_of("micromamba", command, "--root-prefix", ROOT / "build/micromamba", "--platform",
+                     CONDA_PLATFORMS[architecture], "--override-channels", "--channel", "conda-forge", *arguments)
+
+
+def conda_has(architecture: str, package: str) -> bool:
+    return bool(json.loads(micromamba("search", architecture, "--json", package))["result"]["pkgs"])
+
+
 def install_from_conda(architecture: str, prefix: Path, *arguments: str) -> None:
     """`arguments` are packages of conda-forge, and further flags of micromamba."""
-    output_of("micromamba", "create", "--yes", "--quiet", "--root-prefix", ROOT / "build/micromamba", "--prefix",
-              prefix, "--platform", CONDA_PLATFORMS[architecture], "--override-channels", "--channel", "conda-forge",
-              *arguments)
+    micromamba("create", architecture, "--yes", "--prefix", prefix, *arguments)
 
 
 def standard_headers(architecture: str) -> str:

@@ -17,7 +17,7 @@ machine=$(uname -m)
 platform=linux-${machine/x86_64/64}
 
 install() {
-  micromamba create --yes --quiet --root-prefix "$folder/cache" --prefix "$folder/$1" \
+  micromamba create --yes --root-prefix "$folder/cache" --prefix "$folder/$1" \
     --override-channels --channel conda-forge "${@:2}"
 }
 

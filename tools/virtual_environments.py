@@ -4,7 +4,7 @@ import shutil
 import sys
 from pathlib import Path
 
-from project import ROOT, Failed, passes, say
+from project import ROOT, Failed, output_of, passes, say
 
 
 def with_packages(folder: Path, requirements: Path, python: str | Path = sys.executable) -> Path:
@@ -35,6 +35,5 @@ def from_conda_forge(prefix: Path, program: str, version: str) -> Path:
         say(f"installing {program} {version} in {prefix}")
         places = ["--root-prefix", str(ROOT / "build" / "micromamba"), "--prefix", str(prefix)]
         package = ["--override-channels", "--channel", "conda-forge", f"{program}={version}"]
-        if not passes(["micromamba", "create", "--yes", "--quiet", *places, *package]):
-            raise Failed(f"{program} {version} could not be installed from conda-forge; the reason is above")
+        output_of("micromamba", "create", "--yes", *places, *package)
     return prefix / "bin" / program

@@ -13,9 +13,10 @@ import portable_build
 import project
 import release_files
 import zk_client as zk
-from clients import mixed_load
+from clients import certificates, mixed_load
 from clusters import guest
 from library_package import run
+from scenes.bundled_crypto import old_key_store, write_with_a_password
 from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.packaged]
@@ -91,6 +92,20 @@ def digests(member):
     with client.Client(member.endpoint) as etcd:
         assert not etcd.call("Alarm").alarms
         return etcd.call("Hash").hash, etcd.call("HashKV").hash
+
+
+def test_archive_serves_tls_with_an_old_key_store_and_passwords(tmp_path, stack):
+    """The bundled OpenSSL may be of another series than that for amd64."""
+    image = release_files.unpack_image("arm64", tmp_path / "image")
+    archive = release_files.unpack_archive("arm64", tmp_path / "archive")
+    assert b'OPENSSLDIR: "/usr/lib/ssl"' in (archive / "lib/witan/libcrypto.so.3").read_bytes()
+    made = certificates.Authority(tmp_path / "certs")
+    options = harness.Options(extra=old_key_store(made, tmp_path))
+    cluster = harness.Cluster("witan", 1, tmp_path, options, Member)
+    stack.callback(cluster.dispose)
+    cluster[0].command = ["qemu-aarch64", "-L", image, archive / "bin/witan"]
+    cluster.start()
+    write_with_a_password(cluster, made)
 
 
 def test_cluster_of_both_architectures_has_equal_digests_and_reads_each_others_disks(tmp_path, stack):

@@ -9,7 +9,6 @@ import zipfile
 import pytest
 
 import consul_server
-import harness
 import install
 import release_archive
 import release_files
@@ -17,6 +16,7 @@ from clients import certificates, mixed_load
 from clients.commands import witan
 from foreign import conda_forge, object_store
 from library_package import run
+from scenes.bundled_crypto import old_key_store, write_with_a_password
 from scenes.probed_servers import checks
 from waiting import eventually
 
@@ -92,14 +92,8 @@ def test_three_members_serve_all_apis_through_a_restart(root, tmp_path):
 
 
 def test_passwords_and_old_key_stores_work(root, tmp_path, make_cluster):
-    """They need libcrypt, and the legacy provider of OpenSSL."""
-    made, keys = certificates.Authority(tmp_path / "certs"), tmp_path / "old.p12"
-    certificates.openssl("pkcs12", "-export", "-legacy", "-in", made.cert("n1"), "-inkey", made.key("n1"),
-                         "-passout", "pass:", "-out", keys)
-    cluster = make_cluster(1, extra=("--cert-file", keys, "--key-file", keys))
-    for words in ("user add root:secret", "user grant-role root root", "auth enable", "--user root:secret put a b"):
-        done = harness.etcdctl(f"https://{cluster.endpoints}", *made.client_flags(), *words.split())
-        assert done.code == 0, done
+    made = certificates.Authority(tmp_path / "certs")
+    write_with_a_password(make_cluster(1, extra=old_key_store(made, tmp_path)), made)
 
 
 @pytest.mark.parametrize("place", ["etc/ssl/certs/ca-certificates.crt", "etc/pki/tls/certs/ca-bundle.crt",

@@ -30,7 +30,6 @@ def installed(package, version, build=BUILD, otherwise=""):
             "micromamba",
             "create",
             "--yes",
-            "--quiet",
             "--root-prefix",
             build / "micromamba",
             "--prefix",
