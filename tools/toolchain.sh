@@ -28,13 +28,18 @@ install python python=3.15
 
 mkdir -p "$folder/bin"
 ln -sf "$folder"/cmake/bin/{cmake,cpack,ctest} "$folder/python/bin/python3" "$folder/bin"
-# conda-forge's GCC has a C library of its own, and does not know Debian's folders.
+# conda-forge's GCC has a C library of its own, and does not know Debian's folders. The linker's flag is in a file of
+# specs, because any -Wl makes GCC link, even if it should only precompile a header.
+printf '*link:\n+ -rpath-link /usr/lib/%s-linux-gnu\n' "$machine" > "$folder/debian.specs"
 for compiler in gcc g++; do
   cat > "$folder/bin/$compiler" << END
 #!/bin/sh
 exec "$folder/gcc/bin/$machine-conda-linux-gnu-$compiler" --sysroot=/ -idirafter /usr/include/$machine-linux-gnu \\
-  -B /usr/lib/$machine-linux-gnu -Wl,-rpath-link,/usr/lib/$machine-linux-gnu "\$@"
+  -B /usr/lib/$machine-linux-gnu -specs="$folder/debian.specs" "\$@"
 END
   chmod +x "$folder/bin/$compiler"
 done
+# CMake looks for these names first, and would otherwise find the system's compiler.
+ln -sf gcc "$folder/bin/cc"
+ln -sf g++ "$folder/bin/c++"
 echo "toolchain: installed; put $folder/bin first in PATH"
