@@ -64,7 +64,8 @@ def test_leader_whose_large_packets_are_dropped_gives_way(make_recommended):
         assert dropped() > 0 and cluster.leader() is not leader
         assert "stepping down as leader" in leader.log()
         eventually(lambda: stall_of(app, leader) == "no_entries", 30)
-        assert "also its MTU" in cluster.operator.witan("status", code=None)
+        # The member refuses connections for 2.5 s, and looks down meanwhile if the others have lost their links to it.
+        eventually(lambda: "also its MTU" in cluster.operator.witan("status", code=None), 10)
 
 
 def test_member_that_is_cut_off_sends_away_the_clients_that_need_a_quorum(cluster, app):
