@@ -9,6 +9,7 @@
 
 #include <atomic>
 #include <climits>
+#include <cstdlib>
 #include <ctime>
 #include <ios>
 #include <string>
@@ -44,3 +45,14 @@ void __notify_impl(const void* address, bool all, const __wait_args_base&) {
 }  // namespace std
 
 // NOLINTEND(bugprone-reserved-identifier, bugprone-std-namespace-modification)
+
+namespace witan {
+
+// This is std::basic_format_arg::_M_handle_unrecognized(), which std::format() calls for a type of argument that a
+// later GCC has added. The unit tests need it, because GoogleTest prints durations with std::format(). It is defined
+// by its symbol, so that this file does not depend on the private declarations of <format>.
+[[noreturn]] void unrecognized_format_argument() asm(
+    "_ZNKSt16basic_format_argISt20basic_format_contextINSt8__format10_Sink_iterIcEEcEE22_M_handle_unrecognizedEv");
+void unrecognized_format_argument() { std::abort(); }
+
+}  // namespace witan
