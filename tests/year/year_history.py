@@ -20,8 +20,8 @@ MARGINS = {"threads": 12, "descriptors": 24, "MiB": 16}
 MEMBER_MARGINS = {"threads": 12, "descriptors": 150, "MiB": 128}
 # These pools of the library keep the threads of their busiest moment, so they are judged by their limits, and do not
 # count as "threads". A messenger with four methods has 8 threads for each, and two for its loop. A participant has
-# `throttle` + 8.
-POOL_LIMITS = {"witan-serve": 4 * 8 + 2, "witan-replicas": 10 + 8}
+# `throttle` + 8 for its transitions, and 16 for the reads of data versions (data_versions.h).
+POOL_LIMITS = {"witan-serve": 4 * 8 + 2, "witan-replicas": 10 + 8 + 16}
 
 
 def is_taken_back(record, taken_back):

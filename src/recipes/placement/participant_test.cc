@@ -275,6 +275,15 @@ TEST_F(PlacementTest, HangingHandlerCostsOnlyItsReplicaAcrossLostLeases) {
   EXPECT_EQ(loads(), "a:4/4");
 }
 
+// The controller does not throttle these transitions, so only the participant's own limit holds them back.
+TEST_F(PlacementTest, LostLeaseRunsOnlyEightHandlersBeyondTheThrottle) {
+  settle({.partitions = 24, .replicas = 1, .throttle = 2}, "a");
+  at("a").slow = "replica";
+  etcd_.end_lease(at("a").session.lease());
+  run(kTtl);
+  EXPECT_EQ(at("a").running.size(), 2 + 8);
+}
+
 TEST_F(PlacementTest, HangingHandlersStayWithinTheirLimitAcrossALostLease) {
   define({.partitions = 600, .throttle = 50, .transition_timeout = milliseconds(300)});
   start("a").slow = "replica";
