@@ -48,7 +48,7 @@ ACCESS_WORDS = ("access", "acl", "audit", "auth", "login", "rights", "security",
 ACCESS_THREADS = "7"  # the default on eight cores
 
 YEARS = 10
-YEARS_AT_ONCE = 4  # a year mostly waits for TTLs
+YEARS_AT_ONCE = project.JOBS  # a year keeps more than half a core busy, and must resume within a fixed time
 RELEASE_BEFORE_YEAR = "b60b2c2"
 
 
