@@ -82,7 +82,9 @@ class Copy:
         view = self.group.view
         if view.index is not None and len(view.members) == COPIES and self.group.age < 10:
             record("group", begun - self.group.age)
-        if len(self.shops.instances) == COPIES and not self.shops.condition.kept:
+        # A restore can bring back the ids from before a scale-in. These never register again, so the guard keeps them.
+        kept = {each.id for each in self.shops.condition.kept}
+        if sum(each.id not in kept for each in self.shops.instances) == COPIES:
             record("discover", begun - self.shops.age)
 
     def talk(self, begun):
