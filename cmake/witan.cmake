@@ -368,6 +368,8 @@ function(witan_executable KIND FOLDER)
   witan_use_precompiled(${target} witan_precompiled MODULE ${module})
   target_link_libraries(${target} PRIVATE ${deps} ${ARG_LIBS} Threads::Threads)
   if(KIND STREQUAL "benchmark")
+    # Google Benchmark's macros use __COUNTER__, of which clang warns even though they are in a system header.
+    target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:Clang>:-Wno-c2y-extensions>)
     set_target_properties(${target} PROPERTIES EXCLUDE_FROM_ALL ON)
     add_dependencies(extras ${target})
   endif()
