@@ -54,7 +54,8 @@ class Applier {
  private:
   Reason refusal_of(const Body& body) const {
     if (!permit_.allows(header_, body)) return Reason::PermissionDenied;
-    return state_.restore.plan.holds_writes() ? refusal_during_hold(body) : Reason::None;
+    if (!state_.restore.plan.holds_writes()) return Reason::None;
+    return refusal_during_hold(body, permit_.rights() == nullptr || permit_.rights()->is_root());
   }
   // Under a CORRUPT alarm most commands fail, as in etcd. Range, LeaseCheckpoint, AlarmChange and SettingsChange are
   // still executed.
@@ -96,6 +97,10 @@ class Applier {
     const LeaseHolder& holder = state_.leases.find(header_.session)->holder;
     if (holder.subject() == who) return;
     state_.leases.set_holder(header_.session, LeaseHolder({.subject = who, .address = holder.address()}));
+  }
+
+  void remember_ttl(int64_t ttl_ms) {
+    if (state_.level() >= kFeatureOfLongestTtl) state_.restore.remember_ttl(ttl_ms);
   }
 
   Failure run(const Nothing&, Reply&) { return {}; }
@@ -172,6 +177,7 @@ class Applier {
                               .ttl_ms = ttl_ms,
                               .generation = generation,
                               .holder = holder_of(subject())});
+    if (!grant.holds_no_lock) remember_ttl(ttl_ms);
     // Set even without `want_reply`, because every member needs to know new leases.
     reply.result = LeaseGrantResult{.id = id, .ttl_ms = ttl_ms, .generation = generation};
     return {};
@@ -227,6 +233,7 @@ class Applier {
                               .ttl_ms = ttl_ms,
                               .generation = 1,
                               .holder = holder_of(subject())});
+    remember_ttl(ttl_ms);
     reply.result = LeaseGrantResult{.id = id, .ttl_ms = ttl_ms, .generation = 1};
     return {};
   }
@@ -240,6 +247,7 @@ class Applier {
     }
     if (has_revoked_holder(state_, attach.id)) return {.reason = Reason::PermissionDenied};
     const uint64_t generation = state_.leases.reattach(attach.id, attach.ttl_ms);
+    remember_ttl(attach.ttl_ms);
     state_.leases.set_holder(attach.id, holder_of(state_.leases.find(attach.id)->holder.subject()));
     reply.result =
         LeaseGrantResult{.id = attach.id, .ttl_ms = state_.leases.find(attach.id)->ttl_ms, .generation = generation};
@@ -324,6 +332,7 @@ class Applier {
       case RestoreStep::Kind::Jump: jump_revision(state_, step.above); break;
       case RestoreStep::Kind::Raise: raise_revision(state_, step.above); break;
       case RestoreStep::Kind::EndLeases: end_restored_leases(step.sessions); break;
+      case RestoreStep::Kind::Promote: promote_revision(state_); break;
     }
     return {};
   }
@@ -364,6 +373,9 @@ void Store::raise_level(uint32_t level) {
   if (state_->level() < kFeatureOfTenants && level >= kFeatureOfTenants) state_->prefix_quotas.record_excess();
   if (state_->level() < kFeatureOfFreshIds && level >= kFeatureOfFreshIds) {
     state_->leases.skip_ids_by_clock(state_->largest_stamp);
+  }
+  if (state_->level() < kFeatureOfLongestTtl && level >= kFeatureOfLongestTtl) {
+    state_->restore.remember_ttl(longest_lock_ttl_ms());
   }
   assume_first_level(level);
   state_->marked_level = std::max(state_->marked_level, level);

@@ -116,6 +116,8 @@ bool Permit::allows(const Header& header, const Body& body) const {
           return state_.level() >= kFeatureOfGrants && standing_.may_compact();
         } else if constexpr (std::is_same_v<T, BackupNote>) {
           return state_.level() >= kFeatureOfGrants && standing_.may_back_up();
+        } else if constexpr (std::is_same_v<T, RestoreStep>) {
+          return what.kind == RestoreStep::Kind::Promote && allows(Verb::Write, one_key(what.key));
         } else if constexpr (std::is_same_v<T, AlarmChange>) {
           return overlook(auth::kMissingRoot, one_key("Alarm"));
         } else {

@@ -82,9 +82,10 @@ struct CommandFormat : MessageFormat {
     v.field(4, m.is_download);
   }
   static void fields(auto& v, Is<RestoreStep> auto& m) {
-    v.field(1, m.kind, RestoreStep::Kind::EndLeases);
+    v.field(1, m.kind, RestoreStep::Kind::Promote);
     v.field(2, m.above);
     v.field(3, m.sessions);
+    v.field(4, m.key);
   }
   static void fields(auto&, Is<Nothing> auto&) {}
   static void fields(auto& v, Is<KeyRangeView> auto& m) {
@@ -133,6 +134,7 @@ struct CommandFormat : MessageFormat {
     v.field(3, m.failure);
     v.field(4, m.despite_quota);
     v.field(5, m.despite_prefixes);
+    v.field(6, m.despite_hold);
   }
   static void fields(auto& v, Is<Compact> auto& m) { v.field(1, m.revision); }
 
@@ -142,6 +144,7 @@ struct CommandFormat : MessageFormat {
     v.field(3, m.ttl_ms);
     v.field(4, m.despite_quota);
     v.field(5, m.max_owned);
+    v.field(6, m.holds_no_lock);
   }
   static void fields(auto& v, Is<LeaseRevoke> auto& m) {
     v.field(1, m.id);
@@ -260,6 +263,15 @@ bool names_quota(const Variant& what) {
 
 // The feature level that a member needs to apply the command (core C5).
 uint32_t feature_level_of(const Command& command) {
+  if (const auto* const txn = std::get_if<Txn>(&command.body); txn != nullptr && txn->despite_hold) {
+    return kFeatureOfRepairs;
+  }
+  if (const auto* const grant = std::get_if<LeaseGrant>(&command.body); grant != nullptr && grant->holds_no_lock) {
+    return kFeatureOfLongestTtl;
+  }
+  if (const auto* const step = std::get_if<RestoreStep>(&command.body)) {
+    return step->kind == RestoreStep::Kind::Promote ? kFeatureOfPromotions : kFeatureOfRestores;
+  }
   if (const auto* const note = std::get_if<BackupNote>(&command.body); note != nullptr && note->is_download) {
     return kFeatureOfDownloads;
   }
@@ -281,7 +293,6 @@ uint32_t feature_level_of(const Command& command) {
   if (const auto* const txn = std::get_if<Txn>(&command.body); txn != nullptr && txn->despite_prefixes) {
     return kFeatureOfTenants;
   }
-  if (std::holds_alternative<RestoreStep>(command.body)) return kFeatureOfRestores;
   if (!command.header.remote.empty()) return kFeatureOfHolders;
   const Body& body = command.body;
   const auto* const grant = std::get_if<LeaseGrant>(&body);

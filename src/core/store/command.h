@@ -80,6 +80,8 @@ struct Txn {
   bool despite_quota = false;
   // No quota of a prefix refuses the transaction (core S8). Only members set this mark, and they bound the growth.
   bool despite_prefixes = false;
+  // Executed while writes are held after a restore, too, if the caller is root (core B6).
+  bool despite_hold = false;
 };
 
 struct Operation {
@@ -178,6 +180,7 @@ struct LeaseGrant {
   int64_t ttl_ms = 0;
   bool despite_quota = false;  // as in Txn
   uint32_t max_owned = 0;      // fails with QuotaExceeded if the caller owns this many leases; 0: no limit
+  bool holds_no_lock = false;  // so the TTL does not lengthen the hold of writes after a restore (core B6)
 };
 
 // Ends a lease and deletes its keys in one revision. A lease with more keys than Settings::lease_keys_at_once becomes

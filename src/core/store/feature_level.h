@@ -47,7 +47,16 @@ inline constexpr uint32_t kFeatureOfGrants = 12;
 inline constexpr uint32_t kFeatureOfDownloads = 13;
 // The mark that reaches this level skips lease ids by the clock (core L1a).
 inline constexpr uint32_t kFeatureOfFreshIds = 13;
-inline constexpr uint32_t kFeatureLevel = 13;  // the highest level that this program supports
+// The state remembers the longest TTL, and root can repair data while writes are held after a restore (core B6).
+inline constexpr uint32_t kFeatureOfLongestTtl = 14;
+inline constexpr uint32_t kFeatureOfRepairs = 14;
+// The promotion of a mirror's copy raises the revision (core B7).
+inline constexpr uint32_t kFeatureOfPromotions = 14;
+// The ACLs of znodes bind the clients of all APIs, also while access control is off (core C6).
+inline constexpr uint32_t kFeatureOfBindingAcls = 14;
+// A grant owns its records and its sessions, and a renewal can keep the previous credentials for a time (core C6a).
+inline constexpr uint32_t kFeatureOfGrantOwners = 14;
+inline constexpr uint32_t kFeatureLevel = 14;  // the highest level that this program supports
 
 // A mark is the entry that states a level: the command Nothing with that level in its header. So a program without
 // marks accepts the mark of a level that it supports, and stops at a higher one. The first mark of a log states the

@@ -54,6 +54,18 @@ Result<> Store::begin_cluster(uint64_t cluster_id, int64_t revision_bump, const 
   return {};
 }
 
+// Below level 14, the present leases are the only evidence. A mirror keeps its copies of leased keys under leases of
+// years, which say nothing about locks.
+int64_t Store::longest_lock_ttl_ms() const {
+  if (level() >= kFeatureOfLongestTtl) return state_->restore.longest_ttl_ms;
+  constexpr int64_t kYearMs = int64_t{365} * 24 * 3600 * 1000;
+  RestoreRecord present;
+  for (const auto& [id, lease] : state_->leases.rows()) {
+    if (lease.ttl_ms < kYearMs) present.remember_ttl(lease.ttl_ms);
+  }
+  return present.longest_ttl_ms;
+}
+
 void Store::restart_history_at(Revision revision) {
   State& state = *state_;
   CHECK(!state.pins.lowest(), "history is dropped while a reader or snapshot pins it");

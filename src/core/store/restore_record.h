@@ -1,4 +1,5 @@
-// The state and the command by which a restored cluster protects the clients of the old cluster (core B5 to B7).
+// The state and the command by which a new history protects the clients of the old one (core B5 to B7). A history
+// begins with a bootstrap, a restore, a recovery, an import or the promotion of a mirror's copy.
 #pragma once
 
 #include <algorithm>
@@ -17,6 +18,9 @@ inline constexpr int64_t kRevisionsPerMs = 1000;
 inline constexpr Revision kFirstClockRevision{1'000'000'000'000'000};
 // More revisions than a cluster writes between two backups.
 inline constexpr int64_t kSafeBump = 1'000'000'000;
+
+// The state remembers no longer TTL, because such a lease rarely holds a lock. Kubernetes keeps events for an hour.
+inline constexpr int64_t kLongestLockTtlMs = 300'000;
 
 // The revisions that this cluster never had. A client that knows one of them remembers a state that was taken back.
 struct SkippedRevisions {
@@ -55,10 +59,15 @@ struct RestorePlan {
 inline constexpr std::string_view kWritesAreHeld =
     "writes are held after a restore, until its leases and sessions have ended; try again later";
 
-// Only `plan.hold_ms` decides the outcome of commands, so only that field is in the digest.
+// The digest has only `plan.hold_ms` and `longest_ttl_ms`, because the other fields decide the outcome of no command.
 struct RestoreRecord {
+  void remember_ttl(int64_t ttl_ms) { longest_ttl_ms = std::max(longest_ttl_ms, std::min(ttl_ms, kLongestLockTtlMs)); }
+
   SkippedRevisions skipped;
   RestorePlan plan;
+  // From level 14 on, the longest TTL that a lease or session has ever had. A backup lacks the leases that were granted
+  // after it, but their clients have most likely used the same TTL before.
+  int64_t longest_ttl_ms = 0;
 };
 
 // Only members make this command.
@@ -71,11 +80,15 @@ struct RestoreStep {
     // While writes are held, ends the next leases. Without any lease, deletes the keys that begin with `sessions`, and
     // ends the hold.
     EndLeases = 2,
+    // Raises the revision to the stamp's time, unless the revision is higher. Keeps the history, so no watch ends.
+    // Needs only the right to write `key`.
+    Promote = 3,
   };
 
   Kind kind = Kind::Jump;
   Revision above;
   std::string_view sessions{};
+  std::string_view key{};
 };
 
 }  // namespace witan::store

@@ -36,7 +36,9 @@ void skip_to(State& state, Revision target) {
 
 }  // namespace
 
-Reason refusal_during_hold(const Body& body) {
+Reason refusal_during_hold(const Body& body, bool is_root) {
+  const auto* const txn = std::get_if<Txn>(&body);
+  if (txn != nullptr && txn->despite_hold && is_root) return Reason::None;
   // The owners learn at once that their leases have ended. But the keys of the leases stay, because a waiter takes a
   // lock without any write when the key before its own key is deleted.
   if (std::holds_alternative<SessionAttach>(body)) return Reason::SessionExpired;
@@ -63,6 +65,13 @@ void raise_revision(State& state, Revision above) {
   // The clock is needed only to pass a cluster that has jumped. Other clusters keep short revisions.
   skip_to(state, above >= kFirstClockRevision ? by_the_clock(state, above) : far_above(above));
   state.restore.skipped.add({.after = last, .before = state.revision});
+}
+
+// Records no skipped revisions. The state has room for only a few spans, which a caller who is not root must not
+// displace, and the clients of the former source have no session in this cluster.
+void promote_revision(State& state) {
+  const Revision of_stamp(bounded_stamp_ms(state) * kRevisionsPerMs);
+  if (of_stamp > state.revision) skip_to(state, of_stamp);
 }
 
 }  // namespace witan::store

@@ -8,11 +8,13 @@
 namespace witan::store {
 
 // Returns the reason why `body` fails while writes are held, or Reason::None.
-Reason refusal_during_hold(const Body& body);
+// `is_root` is also true while access control is off.
+Reason refusal_during_hold(const Body& body, bool is_root);
 
-// Apply the kinds of RestoreStep with the same names. Neither makes a change batch, because no key changes.
+// Apply the kinds of RestoreStep with the same names. None makes a change batch, because no key changes.
 // EndLeases deletes keys, so it is in apply.cc.
 void jump_revision(State& state, Revision above);
 void raise_revision(State& state, Revision above);
+void promote_revision(State& state);
 
 }  // namespace witan::store

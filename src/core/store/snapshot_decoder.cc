@@ -233,6 +233,7 @@ bool SnapshotDecoder::Progress::read_position(std::string_view body) {
       case 31: state->restore.plan.hold_ms = r.sint(); break;
       case 32: state->restore.skipped.add({.before = Revision(r.sint())}); break;
       case 33: state->restore.skipped.spans.front().after = Revision(r.sint()); break;
+      case 34: state->restore.remember_ttl(r.sint()); break;
       default: break;
     }
   }

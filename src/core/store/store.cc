@@ -72,6 +72,7 @@ Digest Store::digest() const {
   }
   if (s.backups.is_download) settings.number(uint64_t{5});
   if (s.restore.plan.holds_writes()) settings.number(uint64_t{30}).number(s.restore.plan.hold_ms);
+  if (s.restore.longest_ttl_ms != 0) settings.number(uint64_t{34}).number(s.restore.longest_ttl_ms);
   sum.add(settings.value());
   return sum.value();
 }

@@ -131,6 +131,8 @@ class Store {
   const std::vector<PrefixQuota>& quotas() const;  // sorted by prefix
   const BackupRecord& backups() const;
   const RestoreRecord& restore() const;
+  // The longest TTL with which a client may hold a lock, at most kLongestLockTtlMs (core B6).
+  int64_t longest_lock_ttl_ms() const;
   Usage usage() const;
   Digest digest() const;
 

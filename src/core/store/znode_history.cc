@@ -3,6 +3,8 @@
 #include <algorithm>
 #include "core/store/accounting.h"
 
+#include "foundation/base/check.h"
+
 namespace witan::store {
 
 void ZnodeHistory::add(FormerZnode record) {

@@ -42,7 +42,7 @@ void RestoreSteps::run(const store::Store& store) {
 void RestoreSteps::applied(const store::RestoreStep& step, const store::Store& store) {
   if (role_ == Role::LeaderWithProposal) role_ = Role::Leader;
   if (step.kind != store::RestoreStep::Kind::EndLeases) {
-    logger_.info("the revision continues at {} after a restore", store.revision());
+    logger_.info("the revision continues at {}, above the fencing tokens of earlier histories", store.revision());
   } else if (!store.restore().plan.holds_writes()) {
     logger_.info("all restored leases and sessions have ended: writes are accepted again");
   }
