@@ -36,7 +36,8 @@ def measure(directory: pathlib.Path, snapshot: pathlib.Path, keys: int) -> dict[
     cluster = harness.Cluster("witan", 1, directory)
     member = cluster[0]
     seconds, memory = measured("import", "etcd", snapshot, "--data-dir", member.data_dir, "--initial-cluster",
-                               member.initial_cluster, "--initial-cluster-token", member.options.token)
+                               member.initial_cluster, "--initial-cluster-token", member.options.token,
+                               "--end-sessions=false")
     with cluster:
         if size.count_keys(member.endpoint) != keys:
             raise SystemExit("the member does not have all keys")

@@ -17,8 +17,8 @@ existingSecret: ""
 members: 3
 replicas: 3  # pods; 0 pauses the cluster
 
-# Set this to false after the installation, so that the loss of all volumes cannot found an empty cluster.
-mayFound: true
+# Empty pods bootstrap a cluster only within a day after `witan init`. For a later installation, set this to true once.
+mayFound: null
 # After the loss of most volumes: SURVIVOR:CLUSTER, such as witan-2:8e9e05c52164694d.
 recover: ""
 

@@ -102,7 +102,7 @@ class Site:
         shutil.rmtree(self.member.data_dir)
         self.serve_until(lambda: True)
         if backup:
-            run_witan("restore", backup, "--", *self.member.argv()[1:], code=0)
+            run_witan("restore", backup, "--end-sessions=false", "--", *self.member.argv()[1:], code=0)
         self.member.start()
 
 

@@ -44,7 +44,7 @@ def restored(archive, *flags):
     """Yields a client of the new cluster."""
     cluster = harness.Cluster("witan", 1, archive.parent / "restored")
     for server in cluster.servers:
-        witan("restore", archive, *flags, "--", *server.argv()[1:])
+        witan("restore", archive, "--end-sessions=false", *flags, "--", *server.argv()[1:])
     with cluster, client.Client(cluster[0].endpoint) as etcd:
         yield etcd
     shutil.rmtree(cluster.directory, ignore_errors=True)

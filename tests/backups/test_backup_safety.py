@@ -175,18 +175,3 @@ def test_restore_and_import_warn_if_one_member_is_the_whole_cluster(make_cluster
     assert "--skip-hash-check has no effect" in witan(*dry_run)
     (tmp_path / "export").write_bytes((tmp_path / "export").read_bytes()[:-32])
     assert "may lack acknowledged writes" in witan(*dry_run)
-
-
-def restores_that_keep_sessions(text):
-    """Finds commands with arguments. `serve --restore-from` and `--recover` end sessions without a flag."""
-    commands = re.findall(r"witan (?:restore|recover) [^`\n]+", text.replace("\\\n", ""))
-    return [one for one in commands if not re.search("--end-sessions|--dry-run|--help|OPTIONS", one.split(" -- ")[0])]
-
-
-def test_every_documented_restore_ends_sessions():
-    assert len(restores_that_keep_sessions("$ witan restore b.db\n`witan recover --yes -- etcd --end-sessions`")) == 2
-    folders = [harness.REPOSITORY / name for name in ("docs", "deploy", "packaging")]
-    files = [harness.REPOSITORY / "README.md", *(file for folder in folders for file in folder.rglob("*"))]
-    texts = {file: file.read_text(errors="replace") for file in files if file.is_file()}
-    texts |= {words: witan(*words.split(), "--help") for words in ("", "restore", "recover", "backup", "archive")}
-    assert {place: found for place, text in texts.items() if (found := restores_that_keep_sessions(text))} == {}

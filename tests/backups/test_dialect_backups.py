@@ -41,7 +41,7 @@ def test_etcds_tools_accept_the_snapshot_and_restore_has_all_of_it(tmp_path, key
         for settings in (["--data-dir", server.data_dir], ["--", "/usr/bin/etcd", *server.argv()[1:]]):
             server.stop()
             shutil.rmtree(server.data_dir)
-            assert json.loads(witan("restore", file, "--json", *settings))["keys"] == keys
+            assert json.loads(witan("restore", file, "--json", "--hold-writes=1ms", *settings))["keys"] == keys
             server.initial_cluster = server.initial_cluster.replace(server.name, "any")
             server.name = "any"
             server.start().wait_ready()
@@ -81,7 +81,7 @@ def test_a_zoo_cfg_suffices_for_backup_and_restore(tmp_path):
         witan("backup", tmp_path / "b.db", "--", *server.argv()[1:])
         server.kill()
         shutil.rmtree(server.data_dir)
-        witan("restore", tmp_path / "b.db", "--", *server.argv()[1:])
+        witan("restore", tmp_path / "b.db", "--hold-writes=1ms", "--", *server.argv()[1:])
         server.start().wait_ready()
         with zk.connect(server.endpoint) as session:
             assert session.value(zk.get_data("/a"))[0] == b"1"
@@ -95,7 +95,7 @@ def test_three_servers_of_consul_agent_start_from_a_backup(tmp_path):
         for server in datacenter.servers:
             server.kill()
             shutil.rmtree(server.data_dir)
-        witan("restore", tmp_path / "b.db", "--", "consul", *first.argv()[1:])
+        witan("restore", tmp_path / "b.db", "--hold-writes=1ms", "--", "consul", *first.argv()[1:])
         for server in datacenter.servers:
             assert server.start().wait_ready().get("/v1/kv/k?raw").text == "1"
         eventually(lambda: len(first.get("/v1/status/peers").json) == 3)

@@ -46,7 +46,7 @@ def test_clients_that_saw_a_lost_state_notice_the_restore(member, tmp_path):
         target = put(member, "/consul/mode", "safe")
         witan("archive", tmp_path / "archive", "--once", endpoints=member.endpoint)
         seen = put(member, "/consul/mode", "broken")
-        assert "--end-sessions" in restore(member, tmp_path / "archive")["client_warnings"][0]
+        restore(member, tmp_path / "archive", "--end-sessions=false")
     assert resumes(member, idle, target)
     assert not resumes(member, busy, seen)
     witan("get", "/broker", endpoints=member.endpoint, code=4)
@@ -66,11 +66,10 @@ def test_each_restore_begins_above_all_earlier_attempts(member, tmp_path, level)
         if attempt == 2:  # the archive of a cluster whose revisions came from the clock
             shutil.rmtree(archive)
             witan("archive", archive, "--once", endpoints=member.endpoint)
-        assert restore(member, archive)["jumps_at_start"]
+        assert restore(member, archive, "--end-sessions=false" if attempt % 2 else "--hold-writes=1ms")["jumps_at_start"]
         tokens.append(put(member, "/lock"))
     assert tokens == sorted(set(tokens)) and tokens[-1] < 2**53
-    report = restore(member, archive, "--bump-revision", 5)
-    assert "too small" in report["client_warnings"][0]
+    report = restore(member, archive, "--bump-revision", 5, "--end-sessions=false")
     assert put(member, "/lock") == report["new_revision"] + 1
 
 
@@ -78,7 +77,7 @@ def test_restore_of_an_older_state_serves_at_its_level(tmp_path):
     with consul_server.cluster(1, tmp_path, "--max-feature-level=10") as cluster:
         member = cluster[0]
         witan("archive", tmp_path / "archive", "--once", endpoints=member.endpoint)
-        report = restore(member, tmp_path / "archive")
+        report = restore(member, tmp_path / "archive", "--end-sessions=false")
         assert "second restore repeats fencing tokens" in report["client_warnings"][0]
         first = put(member, "/a")
         assert first == report["new_revision"] + 1
@@ -86,9 +85,9 @@ def test_restore_of_an_older_state_serves_at_its_level(tmp_path):
 
 
 @pytest.mark.parametrize("command", ["restore", "recover"])
-def test_end_sessions_refuses_all_owners_and_then_frees_their_locks(member, tmp_path, command):
+def test_restore_rejects_all_owners_and_then_frees_their_locks(member, tmp_path, command):
     def end_sessions(hold):
-        flags = ["--end-sessions", "--hold-writes", hold]
+        flags = ["--hold-writes", hold]
         if command == "restore":
             witan("backup", tmp_path / hold, endpoints=member.endpoint)
             restore(member, tmp_path / hold, *flags)
@@ -122,24 +121,23 @@ def test_end_sessions_refuses_all_owners_and_then_frees_their_locks(member, tmp_
 
     end_sessions("200ms")
     put(member, "/new")
-    assert "ends all leases and sessions: writes are held for up to 1 s" in member.log_tail(lines=200)
+    assert "writes are held for up to 1 s, until the leases and sessions" in member.log_tail(lines=200)
     with client.Client(member.endpoint) as etcd:
         assert not etcd.get(b"/locks/etcd").kvs and not etcd.get(b"/locks/znode").kvs
     assert member.get("/v1/session/list").json == []
     eventually(lambda: not any(entry.get("Session") for entry in member.get("/v1/kv/?recurse").json))
 
 
-def test_default_hold_is_the_longest_ttl_within_its_bounds(member, tmp_path):
-    for ttl, hold_ms, warnings in [(30, 60_000, 0), (90, 90_000, 0), (3600, 300_000, 1)]:
+def test_default_hold_is_the_longest_ttl_ever_granted_within_its_bounds(member, tmp_path):
+    for ttl, hold_ms in [(30, 60_000), (90, 90_000), (3600, 300_000)]:
         with client.Client(member.endpoint) as etcd:
-            etcd.call("LeaseGrant", TTL=ttl)
+            etcd.call("LeaseRevoke", ID=etcd.call("LeaseGrant", TTL=ttl).ID)
         witan("backup", tmp_path / f"{ttl}.db", endpoints=member.endpoint)
         words = ["restore", tmp_path / f"{ttl}.db", "--data-dir", tmp_path / str(ttl), "--json"]
-        report = json.loads(witan(*words, "--end-sessions"))
-        assert (report["hold_writes_ms"], len(report["client_warnings"])) == (hold_ms, warnings)
-    assert "--end-sessions" in witan(*words, "--hold-writes=1s", code=2)
+        report = json.loads(witan(*words))
+        assert (report["hold_writes_ms"], report["jumps_at_start"], report["client_warnings"]) == (hold_ms, True, [])
     for wrong in ("0s", "2h", "soon"):
-        assert "such as 30s" in witan(*words, "--end-sessions", "--hold-writes", wrong, code=2)
+        assert "such as 30s" in witan(*words, "--hold-writes", wrong, code=2)
 
 
 def test_watch_command_ends_when_the_revision_goes_back(member, tmp_path):
@@ -148,12 +146,12 @@ def test_watch_command_ends_when_the_revision_goes_back(member, tmp_path):
             "--endpoints", member.endpoint]
     with harness.RunningProcess(argv, interactive=False) as watch:
         wait_for(watch, "lost")
-        restore(member, tmp_path / "backup.db")
+        restore(member, tmp_path / "backup.db", "--end-sessions=false")
         wait_for(watch, "the cluster was restored")
         assert watch.wait() == 1
 
 
-@pytest.mark.parametrize("flags", ["--end-sessions --hold-writes=1s", *harness.in_long_run("")])
+@pytest.mark.parametrize("flags", ["--hold-writes=1s", *harness.in_long_run("--end-sessions=false")])
 def test_agent_publishes_again_and_mirror_keeps_its_copy(member, tmp_path, stack, flags):
     def services():
         return set(member.get("/v1/catalog/services").json) - {"consul"}
@@ -186,7 +184,7 @@ def test_agent_reads_the_restored_data_during_the_hold(member, tmp_path, stack):
     agent.start().wait_ready().put("/v1/kv/mode", "safe")
     witan("backup", tmp_path / "backup.db", endpoints=member.endpoint)
     agent.put("/v1/kv/mode", "broken")
-    restore(member, tmp_path / "backup.db", "--end-sessions")
+    restore(member, tmp_path / "backup.db")
     eventually(lambda: "writes are held" in agent.log_tail())
     assert agent.get("/v1/kv/mode?raw").text == "safe"
     refusal = witan("put", "/key", "v", "--timeout=1s", endpoints=member.endpoint, code=1)

@@ -78,7 +78,7 @@ def test_member_restarts_gets_a_new_disk_and_is_replaced_by_a_spare(machine_netw
     cluster.operator.run(OPERATIONS.command("can-stop").partition("&&")[0])
     member.wipe()
     cluster.operator.run("witan member can-stop n1", 3)
-    serve([member], OPERATIONS.command("--may-found false$") + quick)
+    serve([member], OPERATIONS.command("--cluster cluster.secret$") + quick)
     machine_network.settles(cluster.members, cluster.operator)
 
     (spare,) = add_members(machine_network, "s1")

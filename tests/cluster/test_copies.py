@@ -196,7 +196,7 @@ def test_old_member_yields_to_a_later_joiner_of_a_restored_cluster(make_recommen
     for server in (founder, joiner):  # the joiner has the flags as a leftover, and is not in DNS yet
         server.serve("--restore-from backup.db --restore-founders r1 --hold-writes 1s")
         server.logs(READY)
-    assert "--restore-from has no effect" in joiner.log()
+    joiner.restart("--restore-from backup.db --restore-founders r1 --hold-writes 1s")
     cluster.network.publish([old, joiner])
     old.serve()
     serves_nothing(old, IS_REPLACED)
@@ -211,7 +211,7 @@ def test_forgotten_restore_and_an_old_member_from_before_a_rotation_are_reported
     (new,) = cluster.add_members("r1")
     new.serve(f"--restore-from {operator.folder}/backup.db --restore-founders r1 --hold-writes 1s")
     status = cluster.settles()
-    assert status["may_found"] == ["r1"] and "r1 would restore the old backup" in status["warnings"][0]
+    assert "r1 would restore the old backup" in status["warnings"][0]
     for step in ("add", "switch", "drop"):
         operator.witan("cluster", "rotate", "cluster.secret", step)
     new.restart()
@@ -227,17 +227,13 @@ def test_forgotten_restore_and_an_old_member_from_before_a_rotation_are_reported
     serves_nothing(old, IS_REPLACED)
 
 
-def test_drill_with_the_file_of_production_joins_only_after_member_add(make_recommended):
+def test_drill_with_the_file_of_production_joins_only_without_its_flag(make_recommended):
     cluster = make_recommended()
     (drill,) = strangers(cluster, "drill")
     drill.serve("--restore-from backup.db")
     serves_nothing(drill, "neither restores nor joins")
     cluster.settles()
-    cluster.operator.run(re.search(r"`(witan member add .*?)`", drill.log())[1])
-    drill.logs(READY)
-    assert "--restore-from has no effect" in drill.log()
-    drill.restart("--restore-from newer.db")
-    assert re.search("--restore-from has no effect, because .* has data", drill.log())
+    drill.restart()
 
 
 @pytest.mark.long

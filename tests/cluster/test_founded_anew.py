@@ -49,7 +49,7 @@ def fencing_token(user):
 
 
 @pytest.mark.long
-def test_restore_of_an_empty_backup_raises_tokens_and_ends_old_sessions(make_recommended):
+def test_late_bootstrap_raises_tokens_and_ends_old_sessions(make_recommended):
     """Follows "If there is no backup" in operations.md."""
     cluster = make_recommended(1, "--heartbeat-ms 20 --election-ms 300")
     (member,) = cluster.members
@@ -61,13 +61,8 @@ def test_restore_of_an_empty_backup_raises_tokens_and_ends_old_sessions(make_rec
     session.add_listener(states.append)
 
     member.wipe()
-    cluster.start()
-    former.witan("put", "/shop/stock", "0", code=1)
-    cluster.operator.run(Page("operate/operations.md").command("backup empty.db"))
-
-    member.wipe()
-    shutil.copy(cluster.operator.folder / "empty.db", member.folder)
-    cluster.start("--restore-from empty.db --hold-writes 100ms")
+    cluster.operator.run("sed -i '/^created/d' cluster.secret")
+    cluster.start(Page("operate/operations.md").command("--may-found true").split("cluster.secret")[1] + " --hold-writes 100ms")
     eventually(lambda: KazooState.LOST in states, 60, "the former session has not expired")
     cluster.operator.run("rm shop.*")
     assert fencing_token(cluster.grant("shop", "--write", "/shop/", host="later")) > former_token

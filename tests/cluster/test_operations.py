@@ -26,7 +26,8 @@ def test_commands_of_a_cluster_on_one_machine(tmp_path, page, commands):
         for name, contents in files.items():
             (tmp_path / name).write_text(terminal.real(contents))
         for step in steps:
-            step.command = step.command.replace("--end-sessions", "--end-sessions --hold-writes 100ms")
+            step.command = re.sub(r"^witan (restore .* --config|recover .* --yes).*", r"\g<0> --hold-writes 100ms",
+                                  step.command)
             terminal.run(step)
 
 

@@ -22,7 +22,7 @@ def save(server, path):
 
 def restore(path, member, *more):
     return run_witan("restore", path, "--data-dir", member.data_dir, "--name", member.name, "--initial-cluster",
-                 member.initial_cluster, "--initial-cluster-token", member.options.token, *more)
+                 member.initial_cluster, "--initial-cluster-token", member.options.token, "--end-sessions=false", *more)
 
 
 @pytest.fixture
@@ -137,7 +137,7 @@ def test_server_does_not_start_after_an_interrupted_restore(make_cluster, tmp_pa
             etcd.put(b"k%d" % number, os.urandom(1_000_000))
     path = save(old, tmp_path / "backup.db")
     member = make_cluster(1, start=False)[0]
-    words = ["restore", str(path), "--data-dir", str(member.data_dir), "--name", member.name,
+    words = ["restore", str(path), "--end-sessions=false", "--data-dir", str(member.data_dir), "--name", member.name,
              "--initial-cluster", member.initial_cluster]
     with subprocess.Popen([harness.require_witan(), *words], stdout=subprocess.DEVNULL) as restoring:
         while not (member.data_dir / "restoring").exists():
@@ -177,7 +177,7 @@ def test_survivor_of_three_becomes_a_cluster(make_cluster):
     again = json.loads(run_witan("recover", "--data-dir", first.data_dir, "--dry-run", "--json").stdout)
     assert again == facts[0]
 
-    done = run_witan("recover", "--data-dir", first.data_dir, stdin="yes\n")
+    done = run_witan("recover", "--data-dir", first.data_dir, "--hold-writes=1ms", stdin="yes\n")
     assert done.returncode == 0, done.stderr
     for line in (f"term {facts[0]['lastTerm']}, index {facts[0]['lastIndex']}", "stays         n1", "leaves        n3"):
         assert line in done.stdout, done.stdout

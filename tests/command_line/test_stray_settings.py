@@ -39,21 +39,11 @@ def test_line_break_is_no_part_of_a_token_but_stays_in_a_stored_name(recommended
 
 
 def test_healthy_status_names_the_members_that_may_found(recommended):
-    assert recommended.settles()["may_found"] == ["n1"]
-    assert "--may-found false" in recommended.operator.witan("status")
-    recommended.members[0].restart("--may-found false")
     assert "may_found" not in recommended.settles()
-
-
-@pytest.mark.long
-def test_status_and_can_stop_warn_if_the_name_leads_to_only_one_member(make_recommended):
-    cluster = make_recommended(3)
-    operator, warning = cluster.operator, "the seeds do not lead to n2, n3"
-    cluster.network.publish(cluster.members[:1])
-    eventually(lambda: warning in operator.witan("status"), pause_s=1)
-    assert warning in operator.execute("witan", "member", "can-stop", "n1").stderr
-    cluster.publish()
-    eventually(lambda: "the seeds" not in operator.witan("status"), pause_s=1)
+    recommended.members[0].restart("--may-found true")
+    assert recommended.settles()["may_found"] == ["n1"]
+    assert "remove --may-found true" in recommended.operator.witan("status")
+    recommended.members[0].restart()
 
 
 def test_change_of_the_seed_names_the_flag_that_keeps_old_contexts_working(make_recommended):

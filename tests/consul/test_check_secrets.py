@@ -138,7 +138,7 @@ def test_copies_of_the_cluster_keep_the_secrets(make_consul, web, tmp_path):
 
     restored = consul_server.cluster(1, tmp_path / "restored")
     member = restored[0]
-    witan("restore", backup, "--data-dir", member.data_dir, "--name", member.name,
+    witan("restore", backup, "--hold-writes=1ms", "--data-dir", member.data_dir, "--name", member.name,
           "--initial-cluster", member.initial_cluster, "--initial-cluster-token", member.options.token)
     with restored:
         assert_probed(web)

@@ -223,7 +223,7 @@ def test_key_of_the_authority_leaves_only_in_a_backup_and_needs_the_key_file(sce
     server.stop()
     server.data_dir = tmp_path / "restored"
     place = ("--data-dir", server.data_dir, "--peer-listen", server.peer_port.address)
-    run("restore", tmp_path / "backup", *place, "--initial-cluster-token", server.options.token)
+    run("restore", tmp_path / "backup", "--hold-writes=1ms", *place, "--initial-cluster-token", server.options.token)
     for flags in ((), ("--ca-key-file", str(second))):
         assert restart(server, *flags).output.wait_for("this member cannot sign", 20)
         assert mesh.metric(call(server.endpoint, "GET", "/metrics").text, "witan_mesh_can_sign") == 0

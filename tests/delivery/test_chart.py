@@ -118,7 +118,7 @@ def test_platform_can_choose_user_and_group():
     ({"members": 5, "replicas": 3}, "lower only `members` first"),
     ({"recover": "witan-0"}, "/recover"),
     ({"recover": "release-name-3:ab"}, "must name the pod of a member"),
-    ({"restore": {"from": "s3://a"}, "mayFound": False}, "needs mayFound=true"),
+    ({"restore": {"from": "s3://a"}, "mayFound": False}, "mayFound=false forbids a restore"),
     ({"settings": {"spare": True}}, "no spares"),
     ({"settings": {"data-dir": "/tmp"}}, "sets data-dir itself"),
     ({"archive": {"to": "/tmp/backups"}}, "would end with its pod"),

@@ -66,7 +66,7 @@ def test_rolling_upgrade_keeps_the_members_also_under_another_user(witan):
     before, old_addresses = witan.settles(), addresses(witan)
     image = "localhost/witan:next"
     witan.bed.guest.run(f"ctr -n k8s.io images tag --force {witan.bed.image} {image}")  # in place of a registry
-    witan.upgrade(f"image={image},mayFound=false,podSecurityContext.runAsUser=54321,podSecurityContext.fsGroup=54321")
+    witan.upgrade(f"image={image},podSecurityContext.runAsUser=54321,podSecurityContext.fsGroup=54321")
     witan.run("kubectl rollout status statefulset/witan")
     assert ids(witan.settles()) == ids(before) and not addresses(witan) & old_addresses
     witan.serves_all_writes()

@@ -50,7 +50,7 @@ def test_reader_navigates_and_searches_without_a_server(site, tmp_path):
         browser.driver.get((site / "index.html").as_uri())
         browser.sees("one server for the unmodified clients", within="main")
         browser.find("nav.sidebar a[href$='production.html']").click()
-        browser.sees("Set up a cluster for production", "--may-found false", within="main")
+        browser.sees("Set up a cluster for production", "--founders n1,n2,n3", within="main")
         browser.find("button[id$='search-toggle']").click()
         browser.until(lambda: browser.find("input[type=search]").is_displayed(), "the search")
         browser.find("input[type=search]").send_keys("preferred leader")

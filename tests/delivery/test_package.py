@@ -105,7 +105,7 @@ def test_command_of_the_archive_unit_archives_the_packaged_server(shell):
     shell(f"cd {unit['WorkingDirectory']}; ARCHIVE_FLAGS=--once; runuser -u {user} -- {unit['ExecStart']}")
 
     shell("systemctl stop witan; rm -r /var/lib/witan/*")
-    shell(f"runuser -u {user} -- witan restore {archive} --config {CONFIG}")
+    shell(f"runuser -u {user} -- witan restore {archive} --hold-writes 1ms --config {CONFIG}")
     assert shell("systemctl start witan; witan get /key") == "archived"
 
 

@@ -85,7 +85,7 @@ def save_random_data(old, rng, compacts, snapshot):
 def test_data_and_users_move_to_three_founders_and_back(new_cluster, make_recommended, tmp_path, stack):
     rng, old = random.Random(1), new_cluster("old", harness.EtcdServer).start()[0]
     first, (_, keys, events, leases, *rights) = save_random_data(old, rng, True, tmp_path / "etcd.db")
-    cluster = make_recommended(3, f"--election-ms 500 --restore-from {tmp_path}/etcd.db")
+    cluster = make_recommended(3, f"--election-ms 500 --restore-from {tmp_path}/etcd.db --end-sessions=false")
     operator = cluster.operator
     assert "nothing was written" in operator.witan("import", "etcd", tmp_path / "etcd.db", "--dry-run")
     # The members register their nodes in later revisions.
@@ -116,7 +116,7 @@ def test_open_snapshot_is_secured_and_its_export_returns_with_a_hold(saved, make
     (member.folder / "cut.db").write_bytes(saved.read_bytes()[:-1])
     member.serve("--restore-from cut.db")
     assert member.process.wait(60) == 1 and "cut.db is damaged" in member.log()
-    cluster.start(f"--restore-from {saved}")
+    cluster.start(f"--restore-from {saved} --hold-writes 1ms")
     shop = cluster.grant("shop", "--write", "k")
     assert shop.witan("get", "k") == "new" and "each client needs credentials" in member.log()
     assert "user name is empty" in shop.https(2379, "POST", "/v3/kv/range", {"key": "aw=="}).text
@@ -192,7 +192,8 @@ def saved(reference, tmp_path_factory):
 def test_import_with_defaults_starts_under_any_name_and_keeps_its_history(saved, make_cluster):
     server = make_cluster(1, "witan", start=False, extra=("--auto-compaction=1h",), token="witan-cluster")[0]
     server.name, server.initial_cluster = "other", f"other={server.peer_port.address}"
-    done = access.run(harness.require_witan(), "import", "etcd", saved, "--data-dir", server.data_dir)
+    done = access.run(harness.require_witan(), "import", "etcd", saved, "--data-dir", server.data_dir,
+                      "--end-sessions=false")
     assert "991 keys" in done.stdout and "reading the keys" in done.stderr and "comparing: " in done.stderr
     assert "already belongs to a member" in witan("import", "etcd", saved, "--data-dir", server.data_dir, code=1)
     with client.Client(server.start().wait_ready().endpoint) as etcd:

@@ -104,7 +104,7 @@ def test_logins_do_not_pass_between_a_cluster_and_its_restored_copy(tmp_path, ki
         # The copy has the same name, addresses and cluster token.
         witan("restore", tmp_path / "backup", "--data-dir", tmp_path / "copy", "--name", server.name,
               "--initial-cluster", server.initial_cluster, "--initial-cluster-token", server.options.token,
-              "--peer-advertise", server.peer_port.address)
+              "--peer-advertise", server.peer_port.address, "--end-sessions=false")
 
         def log_in():
             app = callers.of("app")

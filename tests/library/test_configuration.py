@@ -372,7 +372,7 @@ def test_follower_returns_to_the_version_of_a_backup(make_cluster, make_config, 
     shutil.rmtree(server.data_dir)
     library_package.run(harness.require_witan(), "restore", tmp_path / "backup", "--data-dir", server.data_dir,
                         "--name", server.name, "--initial-cluster", server.initial_cluster,
-                        "--initial-cluster-token", server.options.token)
+                        "--initial-cluster-token", server.options.token, "--hold-writes", "1s")
     cluster.start()
     eventually(lambda: config.file("file") == b"saved" and "file" in config.followers(), TIMEOUT_S)
     assert config.push(b"another second version").returncode == 0

@@ -421,7 +421,8 @@ def test_member_joins_again_after_a_pause_and_after_a_restore(make_cluster, make
     server.kill()
     shutil.rmtree(server.data_dir)
     library_package.run(harness.witan_binary(), "restore", tmp_path / "backup", "--data-dir", server.data_dir, "--name",
-                        server.name, "--initial-cluster", server.initial_cluster, "--initial-cluster-token", "t1")
+                        server.name, "--initial-cluster", server.initial_cluster, "--initial-cluster-token", "t1",
+                        "--hold-writes=1ms")
     cluster.start()
     wait_for(member, "gap")
     eventually(lambda: group.run("call", "m", "x").stdout == b"a x", TIMEOUT_S)

@@ -147,27 +147,10 @@ def restore_outdated_holders(service):
     service.kill("emptied", "stale", "current")
     server.kill()
     shutil.rmtree(server.data_dir)
-    library_package.run(db.program, "restore", backup, "--data-dir", server.data_dir, "--bump-revision", 10**9,
+    library_package.run(db.program, "restore", backup, "--data-dir", server.data_dir, "--hold-writes", "1ms",
                         "--peer-listen", server.peer_port.address, "--initial-cluster-token", server.options.token)
     server.start().wait_ready()
     return client
-
-
-def test_documented_steps_keep_all_counters_through_a_restore(program, tmp_path):
-    """The steps are those of "After a restore" in docs/learn/library/placement.md."""
-    with sharded_counters.service(program, "witan", 1, tmp_path, TTL_S) as service:
-        client = restore_outdated_holders(service)
-        until_absent(service, "emptied", "stale", "current")
-        holder = {"id": "current", "storage": (tmp_path / "current" / "identity").read_text()}
-        for number in range(PARTITIONS):
-            service.placement.witan("put", f"{sharded_counters.PLACEMENT}/control/holders/{number}",
-                                    json.dumps({"format": 1, "epoch": 1, "holders": [holder]}))
-        service.start("emptied", "stale")
-        service.placement.until(lambda status: all_wait(status) and
-                                [each["live"] for each in status["participants"]] == [False, True, True])
-        service.start("current")
-        assert epochs(service.complete()) == [1] * PARTITIONS
-        client.add_all(["early", "late"])
 
 
 def test_restored_holders_wait_for_the_newest_data(program, tmp_path):

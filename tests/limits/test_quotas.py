@@ -96,7 +96,7 @@ def test_quota_is_restored_from_a_backup(server, tmp_path):
     witan("backup", tmp_path / "backup", endpoints=server.endpoint)
     server.kill()
     shutil.rmtree(server.data_dir)
-    witan("restore", tmp_path / "backup", "--data-dir", server.data_dir, "--name", server.name,
+    witan("restore", tmp_path / "backup", "--hold-writes=1ms", "--data-dir", server.data_dir, "--name", server.name,
           "--initial-cluster", server.initial_cluster, "--initial-cluster-token", server.options.token)
     server.start().wait_ready()
     assert listed(server) == [{"prefix": "/a/", "bytes": 4, "keys": 1, "max_keys": 1}]

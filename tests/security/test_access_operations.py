@@ -72,7 +72,8 @@ def test_backup_contains_users_and_needs_root(secured, tmp_path):
     cluster = consul_server.cluster(1, tmp_path / "restored")
     member = cluster[0]
     done = access.run(harness.require_witan(), "restore", backup, "--data-dir", member.data_dir, "--name", member.name,
-                      "--initial-cluster", member.initial_cluster, "--initial-cluster-token", member.options.token)
+                      "--initial-cluster", member.initial_cluster, "--initial-cluster-token", member.options.token,
+                      "--hold-writes=1ms")
     assert done.returncode == 0, done.stderr
     with cluster:
         assert_rights_hold(callers, member, callers.of("app", member).token)

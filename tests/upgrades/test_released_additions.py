@@ -139,7 +139,7 @@ def test_released_additions_open_whole(recorded, unpack, installation, kind):
     member = installation.member
     unpack(kind, member.directory)
     if kind == "backup":
-        witan("restore", member.directory / "backup.db", "--data-dir", member.data_dir)
+        witan("restore", member.directory / "backup.db", "--end-sessions=false", "--data-dir", member.data_dir)
     check_opens_and_works(recorded, installation)
     for part in PARTS:
         check_undo_restores_the_acl(recorded, installation, part)
@@ -153,12 +153,12 @@ def test_released_archive_restores_each_moment(recorded, unpack, installation, k
     archive = [member.directory / kind, *key]
     witan("archive", *archive, "--verify")
     for revision, values in recorded["moments"].items():
-        witan("restore", *archive, "--to", revision, "--data-dir", member.data_dir)
+        witan("restore", *archive, "--end-sessions=false", "--to", revision, "--data-dir", member.data_dir)
         member.run(None).wait_ready()
         assert {row["key"]: row["value"] for row in installation.rows("get /moments/ --prefix")} == values
         member.kill()
         shutil.rmtree(member.data_dir)
-    witan("restore", *archive, "--data-dir", member.data_dir)
+    witan("restore", *archive, "--end-sessions=false", "--data-dir", member.data_dir)
     check_opens_and_works(recorded, installation)
     check_undo_restores_the_acl(recorded, installation, "log", "--from", *archive)  # the archive begins after "snap"
 
@@ -181,7 +181,7 @@ def test_released_snapshot_in_the_format_of_etcd_is_restored(recorded, unpack, t
     server = etcd_command.WitanAsEtcd("e", tmp_path)
     stack.callback(server.dispose)
     unpack("etcd", tmp_path)
-    witan("restore", tmp_path / "etcd.db", "--", "etcd", *server.argv()[1:])
+    witan("restore", tmp_path / "etcd.db", "--end-sessions=false", "--", "etcd", *server.argv()[1:])
     server.start().wait_ready()
     keys = state.ctl(server, "get", "e/", "--prefix")["kvs"]
     lease = state.ctl(server, "lease", "timetolive", "--keys", f"{keys[-1]['lease']:x}")

@@ -51,7 +51,8 @@ def test_released_data_opens_whole(member, release, kind):
     recorded = releases.recorded(release)
     releases.unpack(f"{release}-{kind}", member.directory)
     if kind == "backup":
-        assert run_witan("restore", member.directory / "backup.db", "--data-dir", member.data_dir).returncode == 0
+        restore = ("restore", member.directory / "backup.db", "--end-sessions=false", "--data-dir", member.data_dir)
+        assert run_witan(*restore).returncode == 0
     for _ in range(2):  # the second start reads what this program has written
         member.kill()
         member.run(None, "--snapshot-entries=20").wait_ready()

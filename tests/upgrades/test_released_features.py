@@ -76,7 +76,7 @@ def test_released_features_open_whole(tmp_path, release, kind):
     with releases.members(1, tmp_path, *state.FLAGS) as (member,), Installation(member) as installation:
         releases.unpack(f"{release}-features-{kind}", member.directory)
         if kind == "backup":
-            restore = ("restore", member.directory / "backup.db", "--data-dir", member.data_dir)
+            restore = ("restore", member.directory / "backup.db", "--end-sessions=false", "--data-dir", member.data_dir)
             assert access.run(harness.require_witan(), *restore).returncode == 0
         installation.check_opens_with(recorded["dump"])
         for part in PARTS:

@@ -81,7 +81,7 @@ def test_released_limits_and_placements_open_whole(installation, kind):
     member = installation.member
     unpack(kind, member.directory)
     if kind == "backup":
-        witan("restore", member.directory / "backup.db", "--data-dir", member.data_dir)
+        witan("restore", member.directory / "backup.db", "--end-sessions=false", "--data-dir", member.data_dir)
     check_opens_and_works(installation, RECORDED["dump"], 1000)
 
 
@@ -98,7 +98,7 @@ def test_released_bucket_is_restored_and_continued(installation, tmp_path, stack
     archive = ["s3://backups/witan", "--key-file", tmp_path / "archive.key"]
     witan("archive", *archive, "--verify", env=variables)
     witan("restore", "s3://backups/single.db", "--dry-run", env=variables)
-    witan("restore", *archive, "--data-dir", member.data_dir, env=variables)
+    witan("restore", *archive, "--end-sessions=false", "--data-dir", member.data_dir, env=variables)
     # The jump of the revision compacts the history, which has used most of the limited memory.
     quotas = [{name: row[name] for name in row.keys() - {"memory", "history"}}
               for row in RECORDED["dump"]["quota list"]]

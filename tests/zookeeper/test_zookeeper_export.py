@@ -128,7 +128,7 @@ def test_curator_keeps_its_lock_on_the_way_in_and_back(make_zookeeper, stack):
     assert "lock-0000000000" in held and held.endswith("is mine: true")
 
     original.kill()
-    witan("import", "zookeeper", original.data_dir, *target(member))
+    witan("import", "zookeeper", original.data_dir, "--end-sessions=false", *target(member))
     member.start().wait_ready()
     holder.send("\n")
     assert holder.line(60) == held

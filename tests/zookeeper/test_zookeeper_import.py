@@ -36,7 +36,9 @@ NOT_COMPARED = ("/zookeeper/config",)
 
 
 def run_import(directory, *more):
-    words = [harness.require_witan(), "import", "zookeeper", str(directory), *more]
+    """The tests stop ZooKeeper first, so the sessions can continue."""
+    planned = [] if "--dry-run" in more else ["--end-sessions=false"]
+    words = [harness.require_witan(), "import", "zookeeper", str(directory), *more, *planned]
     return subprocess.run(words, capture_output=True, text=True, timeout=60)
 
 

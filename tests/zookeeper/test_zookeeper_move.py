@@ -44,7 +44,8 @@ def test_founders_serve_the_tree_the_acls_and_the_sessions_of_zookeeper(make_zoo
     first.logs("has no transaction log")
     assert first.process.wait(30) == 1
     for member in cluster.members:
-        member.serve("--restore-from " + ("data --restore-log-dir logs" if member is first else str(old.data_dir)))
+        member.serve("--end-sessions=false --restore-from " +
+                     ("data --restore-log-dir logs" if member is first else str(old.data_dir)))
     cluster.settles()
     sessions = [connect_as_root(operator, cluster.members[-1], session=one.session, password=one.password)
                 for one in life.clients]
@@ -70,7 +71,7 @@ def test_founders_warn_of_an_acl_of_the_root(make_zookeeper, make_recommended):
     with connect(old) as session:
         session.value(zk.set_acl("/", [zk.Acl(zk.READ, "world", "anyone")]))
     cluster = make_recommended(1, "--election-ms 500", start=False)
-    cluster.start(f"--restore-from {old.data_dir}")
+    cluster.start(f"--restore-from {old.data_dir} --hold-writes 1ms")
     assert "the ACL of / also keeps" in cluster.members[0].log()
     app = cluster.grant("app", "--write", "/queue/")
     app.witan("put", "/queue/job", "1", code=1)
@@ -99,7 +100,7 @@ def test_export_returns_after_zookeeper_has_changed_it(make_zookeeper, make_reco
         changed = answers(session)
     original.kill()
     assert "digests" in operator.witan("import", "zookeeper", original.data_dir, "--dry-run")
-    cluster.start(f"--restore-from {original.data_dir}")
+    cluster.start(f"--restore-from {original.data_dir} --end-sessions=false")
     with operator.zookeeper() as root:
         now = answers(root)
     for path in ("/shop", "/shop/kept", "/shop/kept/key", "/shop/written/key"):

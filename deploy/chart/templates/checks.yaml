@@ -14,8 +14,8 @@
 {{- if and (or .Values.restore.to .Values.restore.history) (not .Values.restore.from) }}
   {{- fail "restore.to and restore.history need restore.from" }}
 {{- end }}
-{{- if and .Values.restore.from (not .Values.mayFound) }}
-  {{- fail "a restore needs mayFound=true; after the restore, remove restore.from" }}
+{{- if and .Values.restore.from (kindIs "bool" .Values.mayFound) (not .Values.mayFound) }}
+  {{- fail "mayFound=false forbids a restore: remove it; after the restore, remove restore.from" }}
 {{- end }}
 
 {{- range $place := list .Values.archive.to .Values.restore.from | compact }}

@@ -5,8 +5,8 @@
   "cluster-advertise" "$(POD_IP)"
   "dns-listen" "[$(POD_IP)]:8600"
   "cert-hosts" (include "witan.certHosts" .)
-  "members-file" "/etc/witan/members/members"
-  "may-found" .Values.mayFound }}
+  "members-file" "/etc/witan/members/members" }}
+{{- if kindIs "bool" .Values.mayFound }}{{ $_ := set $flags "may-found" .Values.mayFound }}{{ end }}
 {{- range $name, $value := .Values.restore }}
   {{- if $value }}{{ $_ := set $flags (print "restore-" $name) $value }}{{ end }}
 {{- end }}

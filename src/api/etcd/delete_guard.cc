@@ -91,7 +91,11 @@ void propose_guarded(Service& service, CallKey call, store::Operation operation,
   const DeleteGuard guard(operation);
   if (guard.needed()) {
     if (!guard.fits_into_command()) return service.fail(call, Error::TooManyOperations);
-    operation = {guard.around(std::move(operation))};
+    const auto* const inner = std::get_if<store::Txn>(&operation.what);
+    const bool despite_hold = inner != nullptr && inner->despite_hold;
+    store::Txn guarded = guard.around(std::move(operation));
+    guarded.despite_hold = despite_hold;
+    operation = {std::move(guarded)};
   }
   const store::Body body = std::visit([](auto& what) { return store::Body(std::move(what)); }, operation.what);
   propose_within(space, service, call, body,

@@ -67,17 +67,18 @@ void kv_range(Service& service, CallKey call, std::string_view message) {
     return service.fail(call, Error::NotSupportedForLearner);
   }
   if (const auto error = check(request)) return service.fail(call, *error);
-  service.client().read(service.caller(call), lower(request), consistency_of(request.serializable),
-                        {.wanted = service.transport().wanted(call), .placed = {}},
-                        [&service, call, keys_only = request.keys_only,
-                         with_times = request.with_times](node::Answer<node::Done> answer) {
-                          if (service.settle(call, answer) == nullptr) return;
-                          auto& result = std::get<store::RangeResult>(answer->reply.result);
-                          const Header header = service.header(result.revision, answer->term);
-                          std::string times = with_times ? times_field(service.access().now(), result) : std::string();
-                          reply_range(service, call, header, std::move(result), keys_only, answer->memory,
-                                      std::move(times));
-                        });
+  service.client().read(
+      service.caller(call), lower(request), consistency_of(request.serializable),
+      {.wanted = service.transport().wanted(call), .placed = {}},
+      [&service, call, keys_only = request.keys_only, with_times = request.with_times,
+       with_restored = request.with_restored](node::Answer<node::Done> answer) {
+        if (service.settle(call, answer) == nullptr) return;
+        auto& result = std::get<store::RangeResult>(answer->reply.result);
+        const Header header = service.header(result.revision, answer->term);
+        std::string extensions = with_times ? times_field(service.access().now(), result) : std::string();
+        if (with_restored) FieldWriter(extensions).sint(1001, service.client().view().restored.value);
+        reply_range(service, call, header, std::move(result), keys_only, answer->memory, std::move(extensions));
+      });
 }
 
 void kv_put(Service& service, CallKey call, std::string_view message) {
@@ -138,6 +139,8 @@ void kv_txn(Service& service, CallKey call, std::string_view message) {
     return;
   }
   if (too_large(service, call, message)) return;
+  // Outside a hold the mark is left out, because it needs a feature level.
+  txn.despite_hold = service.client().view().holds_writes && asks_to_pass_hold(message);
   propose_guarded(service, call, {std::move(txn)}, space_of(message),
                   [reply, shape = shape_of(request)](node::Done& done) mutable { reply(done, std::move(shape)); });
 }

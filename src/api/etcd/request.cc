@@ -26,6 +26,7 @@ void read_number(FieldReader& fields, RangeRequest& out) {
     case 12: out.min_create = fields.sint(); break;
     case 13: out.max_create = fields.sint(); break;
     case 1000: out.with_times = fields.boolean(); break;
+    case 1001: out.with_restored = fields.boolean(); break;
     default: break;
   }
 }

@@ -21,7 +21,8 @@ struct RangeRequest {
   bool keys_only = false;
   bool count_only = false;
   int64_t min_mod = 0, max_mod = 0, min_create = 0, max_create = 0;
-  bool with_times = false;  // an extension of Witan; ignored in a transaction
+  bool with_times = false;  // two extensions of Witan; ignored in a transaction
+  bool with_restored = false;
 };
 
 struct PutRequest {

@@ -141,6 +141,7 @@ void Batcher::send() {
   if (entries_.empty()) return;
   Batch batch(entries_.size());
   batch.request.use_reserve = uses_reserve_;
+  batch.request.despite_hold = passes_hold_;
   size_t count = 0;
   Instant deadline = now + kBatchTimeout;
   for (const Entry& entry : entries_) {

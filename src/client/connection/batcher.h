@@ -55,6 +55,8 @@ class Batcher {
 
   // Sets TxnRequest::use_reserve in all later transactions.
   void use_reserve() { uses_reserve_ = true; }
+  // The same for TxnRequest::despite_hold.
+  void pass_hold() { passes_hold_ = true; }
 
   // Sends the write until a server has decided it, or until `deadline`. Errors: as Api::txn(). The error of one write
   // does not affect other writes.
@@ -82,6 +84,7 @@ class Batcher {
   bool expects_refusal_ = false;  // the last transaction was refused
   Error last_error_;              // for writes that reach their deadline
   bool uses_reserve_ = false;
+  bool passes_hold_ = false;
   Backoff backoff_;
   env::Timer pause_;
   env::OncePerTurn send_;

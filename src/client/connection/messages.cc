@@ -36,6 +36,7 @@ struct EtcdFormat : MessageFormat {
     v.field(12, m.min_create_revision);
     v.field(13, m.max_create_revision);
     v.field(1000, m.with_times);
+    v.field(1001, m.with_restored);
   }
   static void fields(auto& v, Is<RangeResponse> auto& m) {
     v.field(1, m.header);
@@ -43,6 +44,7 @@ struct EtcdFormat : MessageFormat {
     v.field(3, m.more);
     v.field(4, m.count);
     v.field(1000, m.times);
+    v.field(1001, m.restored);
   }
   static void fields(auto& v, Is<PutRequest> auto& m) {
     v.field(1, m.key);
@@ -81,6 +83,7 @@ struct EtcdFormat : MessageFormat {
     v.field(2, m.success);
     v.field(3, m.failure);
     v.field(1000, m.use_reserve);
+    v.field(1001, m.despite_hold);
   }
   static void fields(auto& v, Is<TxnResponse> auto& m) {
     v.field(1, m.header);

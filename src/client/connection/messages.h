@@ -60,7 +60,8 @@ struct RangeRequest {
   Revision max_mod_revision = 0;
   Revision min_create_revision = 0;
   Revision max_create_revision = 0;
-  bool with_times = false;  // asks for RangeResponse::times; etcd and release 0.4 skip the field
+  bool with_times = false;     // asks for RangeResponse::times; etcd and release 0.4 skip the field
+  bool with_restored = false;  // asks for RangeResponse::restored; etcd skips the field
 };
 struct RangeResponse {
   ResponseHeader header;
@@ -69,6 +70,8 @@ struct RangeResponse {
   int64_t count = 0;  // number of keys in the range, without limit and filters
   // Varints of milliseconds since 1970: the time of the member, and then the stamp of each key's last write.
   std::string times{};
+  // A restore may have taken back later changes of the keys that were last written up to this revision (core B6).
+  Revision restored = 0;
 };
 
 struct PutRequest {
@@ -131,7 +134,8 @@ struct TxnRequest {
   std::vector<Compare> compare;
   std::vector<RequestOp> success;
   std::vector<RequestOp> failure;
-  bool use_reserve = false;  // Witan accepts the request for a while beyond its quota (core S3); etcd skips the field
+  bool use_reserve = false;   // Witan accepts the request for a while beyond its quota (core S3); etcd skips the field
+  bool despite_hold = false;  // Witan accepts the request of root while writes are held after a restore (core B6)
 };
 struct TxnResponse {
   ResponseHeader header;

@@ -17,13 +17,15 @@ RangeFollower::RangeFollower(Api& api, std::string key, std::string range_end, H
 
 void RangeFollower::restart() {
   revision_ = 0;
-  pager_.emplace(api_, RangeRequest{.key = key_, .range_end = range_end_, .limit = kChangesOfSlice});
+  pager_.emplace(api_,
+                 RangeRequest{.key = key_, .range_end = range_end_, .limit = kChangesOfSlice, .with_restored = true});
   pager_->read_rest([this](Result<RangeResponse> page) { on_page(std::move(page)); });
 }
 
 void RangeFollower::on_page(Result<RangeResponse> page) {
   if (!page) return stop(page.error());
   revision_ = pager_->revision();
+  restored_ = page->restored;
   for (KeyValue& kv : page->kvs) handlers_.on_change({.kv = std::move(kv), .prev_kv = {}});
   if (page->more) return;
   watch_ = std::make_unique<ViewWatch>(

@@ -41,6 +41,8 @@ class RangeFollower {
   // Whether the delivered changes add up to the state of revision().
   bool is_current() const { return watch_ != nullptr && backlog_.empty(); }
   Revision revision() const { return revision_; }
+  // As RangeResponse::restored. Valid from the first callback on.
+  Revision restored() const { return restored_; }
 
  private:
   // Delivers the keys of a page, and starts the watch after the last page.
@@ -57,6 +59,7 @@ class RangeFollower {
   const std::string range_end_;
   Handlers handlers_;
   Revision revision_ = 0;  // of all pages, and then of the last change in backlog_; 0: no page has arrived
+  Revision restored_ = 0;
   std::optional<Pager> pager_;
   std::unique_ptr<ViewWatch> watch_;  // null until the last page has arrived
   std::deque<Event> backlog_;

@@ -14,6 +14,10 @@ namespace {
 constexpr Duration kShortestTimeout = milliseconds(500);
 constexpr Duration kLongestTimeout = seconds(5);
 
+// A restored cluster holds writes for at least a minute, but may not know a longer TTL of this session. Its rejection
+// of a renewal must arrive within that time, also after a few failed attempts (core B6).
+constexpr Duration kLongestRenewalInterval = seconds(20);
+
 // A longer TTL would overflow the calculations with instants.
 constexpr seconds kLongestTtl = std::chrono::hours(24 * 365 * 100);
 
@@ -148,7 +152,8 @@ void Session::extend(Instant sent, int64_t ttl) {
   deadline_ = (planted(Bug::DeadlineFromAnswer) ? loop.now() : sent) + usable(ttl);
   loop.cancel(loss_timer_);
   loss_timer_ = loop.call_at(deadline_, [this] { lose(Revoke::Yes); });
-  set_timer(std::max(loop.now(), sent + span_of(ttl) / api_.renewals_per_ttl_), &Session::keep_alive);
+  const Duration interval = std::min(span_of(ttl) / api_.renewals_per_ttl_, kLongestRenewalInterval);
+  set_timer(std::max(loop.now(), sent + interval), &Session::keep_alive);
 }
 
 // Revokes a lease that may still exist, so that other sessions need not wait for its expiry.

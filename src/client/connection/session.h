@@ -45,6 +45,9 @@ class Session {
   LeaseId lease() const;
   // Whether the session holds this lease now.
   bool holds(LeaseId lease) const { return lease != 0 && this->lease() == lease; }
+  // Whether the session holds a lease that was granted after the last restore that the Api has noticed. A restored
+  // cluster grants no lease while it holds writes.
+  bool has_lease_of_present_history() const { return lease() != 0 && restores_ == api_.restores(); }
   // The local deadline of lease(); in the past if there is none.
   Instant deadline() const { return deadline_; }
   // The error of the last grant or keep-alive; none after a success.

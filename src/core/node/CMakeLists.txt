@@ -7,7 +7,7 @@ witan_module(
   NAME core/node
   SOURCES state/reporters.cc
           bootstrap.cc calls.cc data_directory.cc first_level.cc identity.cc membership.cc node.cc standing.cc
-          survivor.cc
+          new_history.cc survivor.cc
           api/local_client.cc
           consensus/change_requests.cc consensus/cluster_clock.cc consensus/consensus.cc consensus/leader_stats.cc
           consensus/leadership_transfer.cc consensus/log_end_query.cc consensus/log_writer.cc consensus/member_levels.cc
@@ -30,7 +30,7 @@ witan_module(
   HEADERS state/reporters.h
           bootstrap.h caller.h calls.h change_listener.h client.h data_directory.h first_level.h identity.h
           member_change.h member_status.h membership.h node.h observer.h outcome.h requester.h standing.h state_client.h
-          survivor.h
+          new_history.h survivor.h
           api/local_client.h
           consensus/change_requests.h consensus/cluster_clock.h consensus/consensus.h consensus/leader_stats.h
           consensus/leadership_transfer.h consensus/log_end_query.h consensus/log_writer.h consensus/member_levels.h
@@ -57,7 +57,7 @@ witan_module(
           consensus/leader_calls.h consensus/progress_rules.h consensus/progress_watch.h member_progress.h
   TESTS access_test.cc calls_test.cc change_test.cc data_directory_test.cc feature_level_test.cc first_level_test.cc
         lease_end_test.cc membership_test.cc node_test.cc requester_test.cc session_test.cc standing_test.cc
-        survivor_test.cc founding/verdict_test.cc
+        new_history_test.cc survivor_test.cc founding/verdict_test.cc
         consensus/change_requests_test.cc consensus/cluster_clock_test.cc consensus/leader_stats_test.cc
         consensus/leadership_transfer_test.cc consensus/log_end_query_test.cc consensus/membership_server_test.cc
         consensus/proposal_appender_test.cc consensus/proposal_sender_test.cc consensus/raft_driver_test.cc

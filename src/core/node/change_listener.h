@@ -31,7 +31,8 @@ struct View {
   uint32_t feature_level = 0;  // that this member has applied (core C5); 0: not known yet
   bool holds_writes = false;   // after a restore (core B6)
   store::SkippedRevisions skipped{};
-  bool is_spare = false;  // implies is_learner
+  store::Revision restored{};  // as in store::RestoreRecord
+  bool is_spare = false;       // implies is_learner
 
   // True for a learner that refuses most calls of etcd's API. A spare serves clients like a follower (core M12).
   bool is_plain_learner() const { return is_learner && !is_spare; }

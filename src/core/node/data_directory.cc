@@ -67,6 +67,17 @@ Result<> clear_leftovers(const Options& options, env::Disk& disk) {
   return remove_applied_state(disk, options.data_dir);
 }
 
+// Moves the files of one folder. A folder that does not exist has none.
+Result<> move_files(env::Disk& disk, const std::string& from, const std::string& to) {
+  const Result<std::vector<std::string>> names = disk.list(from);
+  if (!names) return names.error().code == Code::NotFound ? Result<>() : names.error();
+  TRY(disk.make_directory(to));
+  for (const std::string& name : *names)
+    TRY(disk.rename(fmt::format("{}/{}", from, name), fmt::format("{}/{}", to, name)));
+  TRY(disk.sync_directory(to));
+  return disk.sync_directory(from);
+}
+
 Result<> write_state(wal::SnapshotFiles& files, const raft::SnapshotMeta& meta, store::Store& store) {
   auto writer = TRY(files.write(meta));
   TRY(append_state(*writer, store));
@@ -153,12 +164,25 @@ Result<> abandon_restore(const Options& options, env::Disk& disk) {
   return end_change(disk, options.data_dir, Change::Restore);
 }
 
-// A joiner gets all data from its cluster, so only a founder would replace the last copy.
+Result<> set_data_aside(const Options& options, env::Disk& disk, const std::string& folder) {
+  Options aside;
+  aside.data_dir = folder;
+  TRY(disk.make_directory(folder));
+  TRY(move_files(disk, log_directory(options), log_directory(aside)));
+  return move_files(disk, snapshot_directory(options), snapshot_directory(aside));
+}
+
+// A joiner gets all data from its cluster, so it can start. But the files may be the last copy of another cluster.
 Result<> initialize_directory(const Options& options, const DiskContext& context, const Identity& identity) {
   if (const Result<> unused = check_no_orphaned_data(options, context.disk); !unused) {
     if (!identity.initial_configuration.empty()) return unused;
+    const std::string folder = fmt::format("{}/former-{}", options.data_dir, identity.directory_uuid);
+    TRY(set_data_aside(options, context.disk, folder));
     Logger(context.log, "node")
-        .warn("deleting the log and the snapshots in {}, which lacks the file 'identity'", options.data_dir);
+        .warn(
+            "{} had data without the file 'identity'. That data is now in {}: delete the folder when you no longer "
+            "need it",
+            options.data_dir, folder);
   }
   TRY(clear_leftovers(options, context.disk));
   TRY(create_log(options, context, identity));
@@ -224,12 +248,13 @@ Result<> check_single_member(const Options& options) {
 
 Result<Identity> create_cluster_from_state(const Options& options, const DiskContext& context,
                                            std::unique_ptr<store::Store> store,
-                                           Function<Result<>(const store::Store&)> check) {
+                                           Function<Result<>(const store::Store&)> check, const HistoryPlan& plan) {
   TRY(check_single_member(options));
   TRY(check_vacant(options, context.disk));
   Rng rng = Rng(context.seed).fork("uuid");
   auto identity = make_initial_identity(options, make_uuid(rng));
   if (!identity) return identity;
+  if (plan.revision_bump != 0) TRY(store->begin_cluster(identity->cluster_id, plan.revision_bump, plan.steps));
   TRY(initialize_with_state(options, context, *identity, std::move(store), std::move(check)));
   return identity;
 }

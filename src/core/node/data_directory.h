@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "core/node/identity.h"
+#include "core/node/new_history.h"
 #include "core/node/node.h"
 #include "core/store/store.h"
 #include "core/wal/log.h"
@@ -32,7 +33,11 @@ wal::LogOptions log_options(const Options& options, uint64_t seed);
 // Creates the directory if it does not exist. Errors: Exists if another process has locked the directory, Io.
 Result<std::unique_ptr<env::DirectoryLock>> lock_directory(const Options& options, env::Disk& disk);
 
+// Moves the log and the snapshots into `folder`, which is created. Error: Io.
+Result<> set_data_aside(const Options& options, env::Disk& disk, const std::string& folder);
+
 // Initializes the locked directory for `identity`, with an empty state. Files of an interrupted start are deleted.
+// A joiner sets the data of an earlier member aside.
 // Errors: Io; for a founder, those of check_no_orphaned_data().
 Result<> initialize_directory(const Options& options, const DiskContext& context, const Identity& identity);
 
@@ -63,9 +68,14 @@ Result<> check_single_member(const Options& options);
 // check_single_member() and check_vacant(), of `check`, Io.
 Result<Identity> create_cluster_from_state(const Options& options, const DiskContext& context,
                                            std::unique_ptr<store::Store> store,
-                                           Function<Result<>(const store::Store&)> check);
+                                           Function<Result<>(const store::Store&)> check, const HistoryPlan& plan = {});
 
 struct Backup {
+  void follow(const HistoryPlan& history) {
+    revision_bump = history.revision_bump;
+    plan = history.steps;
+  }
+
   std::unique_ptr<store::Store> store;
   std::string checksum;       // of the file, at least eight bytes
   int64_t revision_bump = 0;  // Store::begin_cluster()

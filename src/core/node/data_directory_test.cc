@@ -165,7 +165,7 @@ TEST(DataDirectory, StaysVacantIfTheCheckFails) {
   EXPECT_TRUE(check_vacant(single_member_options(), disk));
 }
 
-TEST(DataDirectory, OnlyAJoinerReplacesDataThatHasLostItsIdentity) {
+TEST(DataDirectory, OnlyAJoinerStartsOnDataThatHasLostItsIdentityAndKeepsThatData) {
   testing::MemoryDisk disk;
   const Options options = single_member_options();
   Identity identity = create_cluster(options, disk).value();
@@ -175,7 +175,11 @@ TEST(DataDirectory, OnlyAJoinerReplacesDataThatHasLostItsIdentity) {
   EXPECT_EQ(initialize_directory(options, {.disk = disk}, identity).error().code, Code::Exists);
   EXPECT_EQ(disk.paths(), files);
   identity.initial_configuration.clear();
+  const auto snapshots = disk.list("data/snapshots").value();
+  ASSERT_FALSE(snapshots.empty());
   EXPECT_TRUE(initialize_directory(options, {.disk = disk}, identity));
+  EXPECT_EQ(disk.list("data/former-" + identity.directory_uuid + "/snapshots").value(), snapshots);
+  EXPECT_FALSE(disk.list("data/former-" + identity.directory_uuid + "/log").value().empty());
 }
 
 TEST(DataDirectory, FounderReplacesTheLogOfAnInterruptedStart) {

@@ -511,5 +511,6 @@ size_t Node::pending() const { return core_->state->pending(); }
 uint64_t Node::cluster_id() const { return core_->identity.cluster_id; }
 MemberId Node::member_id() const { return core_->identity.member; }
 bool Node::is_alone() const { return core_->consensus->member_count() == 1; }
+bool Node::was_always_alone() const { return is_alone() && !core_->consensus->has_removed_members(); }
 
 }  // namespace witan::node

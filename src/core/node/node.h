@@ -173,6 +173,8 @@ class Node {
   MemberId member_id() const;
   // True if the newest configuration has only this member. Call it on the environment's `loop`, or before start().
   bool is_alone() const;
+  // True if the cluster has never had another member, under the same rule.
+  bool was_always_alone() const;
   // The other members of that configuration, under the same rule.
   std::vector<MemberId> other_members() const;
   // By how much the clocks of a majority are ahead of this member's (core C4). 0 for a few seconds, or if unknown.

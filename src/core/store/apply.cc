@@ -177,7 +177,7 @@ class Applier {
                               .ttl_ms = ttl_ms,
                               .generation = generation,
                               .holder = holder_of(subject())});
-    if (!grant.holds_no_lock) remember_ttl(ttl_ms);
+    remember_ttl(ttl_ms);
     // Set even without `want_reply`, because every member needs to know new leases.
     reply.result = LeaseGrantResult{.id = id, .ttl_ms = ttl_ms, .generation = generation};
     return {};

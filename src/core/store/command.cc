@@ -144,7 +144,6 @@ struct CommandFormat : MessageFormat {
     v.field(3, m.ttl_ms);
     v.field(4, m.despite_quota);
     v.field(5, m.max_owned);
-    v.field(6, m.holds_no_lock);
   }
   static void fields(auto& v, Is<LeaseRevoke> auto& m) {
     v.field(1, m.id);
@@ -265,9 +264,6 @@ bool names_quota(const Variant& what) {
 uint32_t feature_level_of(const Command& command) {
   if (const auto* const txn = std::get_if<Txn>(&command.body); txn != nullptr && txn->despite_hold) {
     return kFeatureOfRepairs;
-  }
-  if (const auto* const grant = std::get_if<LeaseGrant>(&command.body); grant != nullptr && grant->holds_no_lock) {
-    return kFeatureOfLongestTtl;
   }
   if (const auto* const step = std::get_if<RestoreStep>(&command.body)) {
     return step->kind == RestoreStep::Kind::Promote ? kFeatureOfPromotions : kFeatureOfRestores;

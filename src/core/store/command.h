@@ -180,7 +180,6 @@ struct LeaseGrant {
   int64_t ttl_ms = 0;
   bool despite_quota = false;  // as in Txn
   uint32_t max_owned = 0;      // fails with QuotaExceeded if the caller owns this many leases; 0: no limit
-  bool holds_no_lock = false;  // so the TTL does not lengthen the hold of writes after a restore (core B6)
 };
 
 // Ends a lease and deletes its keys in one revision. A lease with more keys than Settings::lease_keys_at_once becomes

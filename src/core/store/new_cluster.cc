@@ -40,6 +40,7 @@ Result<> Store::begin_cluster(uint64_t cluster_id, int64_t revision_bump, const 
   // No new lease may get the id of such a lease.
   constexpr uint64_t kClusters = uint64_t{1} << 16;
   state.leases.skip_ids((1 + cluster_id % kClusters) << 32);
+  if (plan.holds_writes()) state.restore.restored = state.revision;
   if (revision_bump > 0) {
     state.restore.skipped.add({.after = state.revision, .before = state.revision + revision_bump});
     restart_history_at(state.revision + revision_bump);
@@ -54,15 +55,11 @@ Result<> Store::begin_cluster(uint64_t cluster_id, int64_t revision_bump, const 
   return {};
 }
 
-// Below level 14, the present leases are the only evidence. A mirror keeps its copies of leased keys under leases of
-// years, which say nothing about locks.
+// Below level 14, the present leases are the only evidence.
 int64_t Store::longest_lock_ttl_ms() const {
   if (level() >= kFeatureOfLongestTtl) return state_->restore.longest_ttl_ms;
-  constexpr int64_t kYearMs = int64_t{365} * 24 * 3600 * 1000;
   RestoreRecord present;
-  for (const auto& [id, lease] : state_->leases.rows()) {
-    if (lease.ttl_ms < kYearMs) present.remember_ttl(lease.ttl_ms);
-  }
+  for (const auto& [id, lease] : state_->leases.rows()) present.remember_ttl(lease.ttl_ms);
   return present.longest_ttl_ms;
 }
 

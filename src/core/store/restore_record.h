@@ -21,6 +21,8 @@ inline constexpr int64_t kSafeBump = 1'000'000'000;
 
 // The state remembers no longer TTL, because such a lease rarely holds a lock. Kubernetes keeps events for an hour.
 inline constexpr int64_t kLongestLockTtlMs = 300'000;
+// A lease of a year is not meant to expire, so it holds no lock. A mirror groups its copies under such leases.
+inline constexpr int64_t kEndlessTtlMs = int64_t{365} * 24 * 3600 * 1000;
 
 // The revisions that this cluster never had. A client that knows one of them remembers a state that was taken back.
 struct SkippedRevisions {
@@ -61,13 +63,18 @@ inline constexpr std::string_view kWritesAreHeld =
 
 // The digest has only `plan.hold_ms` and `longest_ttl_ms`, because the other fields decide the outcome of no command.
 struct RestoreRecord {
-  void remember_ttl(int64_t ttl_ms) { longest_ttl_ms = std::max(longest_ttl_ms, std::min(ttl_ms, kLongestLockTtlMs)); }
+  void remember_ttl(int64_t ttl_ms) {
+    if (ttl_ms < kEndlessTtlMs) longest_ttl_ms = std::max(longest_ttl_ms, std::min(ttl_ms, kLongestLockTtlMs));
+  }
 
   SkippedRevisions skipped;
   RestorePlan plan;
   // From level 14 on, the longest TTL that a lease or session has ever had. A backup lacks the leases that were granted
   // after it, but their clients have most likely used the same TTL before.
   int64_t longest_ttl_ms = 0;
+  // The revision of the state with which the last hold began; 0: none. The old cluster may have changed a key that was
+  // last written up to this revision, and that change is lost.
+  Revision restored;
 };
 
 // Only members make this command.

@@ -234,6 +234,7 @@ bool SnapshotDecoder::Progress::read_position(std::string_view body) {
       case 32: state->restore.skipped.add({.before = Revision(r.sint())}); break;
       case 33: state->restore.skipped.spans.front().after = Revision(r.sint()); break;
       case 34: state->restore.remember_ttl(r.sint()); break;
+      case 35: state->restore.restored = Revision(r.sint()); break;
       default: break;
     }
   }

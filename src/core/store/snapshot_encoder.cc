@@ -41,6 +41,7 @@ void write_restore(FieldWriter& w, const RestoreRecord& restore) {
     w.sint(33, span.after.value);
   }
   w.sint(34, restore.longest_ttl_ms);
+  w.sint(35, restore.restored.value);
 }
 
 constexpr uint32_t kValueTag = 8 << 3 | static_cast<uint32_t>(WireType::Bytes);

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -53,6 +54,7 @@ struct Arguments {
 
   std::map<std::string, std::vector<std::string>, std::less<>> texts;
   std::map<std::string, int64_t, std::less<>> numbers;  // durations in nanoseconds
+  std::set<std::string> switched_off;                   // such as --end-sessions=false; these are not in `texts`
   std::vector<std::string> program;                     // the words after --
 };
 

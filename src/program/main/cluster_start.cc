@@ -17,6 +17,7 @@
 #include "program/cli/recovery/moment.h"
 #include "program/cli/terminal.h"
 #include "program/main/restore.h"
+#include "program/server/founding/arrive.h"
 #include "program/server/serve.h"
 
 namespace witan::server {
@@ -64,23 +65,21 @@ Result<> check_file_of_directory(const config::Config& config, const node::Ident
                                    "with --restore-from for a backup or the data of etcd or ZooKeeper"));
 }
 
-// The recovery gives the cluster a new id, so a later start with the same setting changes nothing.
+// The recovery gives the cluster a new id, so a later start with the same setting changes nothing. Arrival rejects an
+// id that the directory has never had.
 Result<> recover_at_start(const config::Config& config, const node::Identity& identity,
                           const node::DiskContext& context) {
   const config::ClusterConfig& cluster = config.cluster;
   const Logger log(context.log, "founding");
   if (cluster.survivor != config.name) return {};
   const bool was_interrupted = !node::check_unfinished_change(context.disk, config.data_dir);
-  if (identity.cluster_id != cluster.abandoned_cluster && !was_interrupted) {
-    log.warn("--recover has no effect, because this member belongs to cluster {:x}", identity.cluster_id);
-    return {};
-  }
+  if (identity.cluster_id != cluster.abandoned_cluster && !was_interrupted) return {};
   if (identity.removed)
     return fail(Code::Invalid, "--recover names a removed member, whose data is old: name another one");
   node::Survivor survivor = TRY(node::read_survivor(config.data_dir, context, config.written_at));
   if (!survivor.warning.empty()) log.warn("{}", survivor.warning);
   const store::Revision revision = survivor.store->revision();
-  const OldClientPlan plan = plan_for_old_clients(*survivor.store, 0, {true, cluster.hold_writes}, {});
+  const node::HistoryPlan plan = TRY(node::plan_new_history(*survivor.store, founding::history_options(cluster)));
   const node::Identity recovered = TRY(node::create_cluster_from_survivor(config.data_dir, context, std::move(survivor),
                                                                           plan.revision_bump, plan.steps));
   log.warn(
@@ -97,7 +96,7 @@ Result<BackupReader> backup_reader_of(const config::Config& config) {
   Restore restore{.file = cluster.restore_from,
                   .key_file = cluster.restore_key_file,
                   .history = cluster.restore_history,
-                  .sessions = {true, cluster.hold_writes},
+                  .new_history = founding::history_options(cluster),
                   .target = config};
   if (!cluster.restore_to.empty()) restore.to = TRY(cli::parse_moment("--restore-to", cluster.restore_to));
   return [restore] {

@@ -189,6 +189,7 @@ class CommandLine {
     const CLI::App& command = innermost_command(*first_command(), words);
     const CommandRow& row = *family.find(family.is_single() ? "" : words.substr(family.name.size() + 1));
     cli::Arguments arguments = TRY(read_arguments(command, row.declared));
+    arguments.switched_off = switched_off;
     arguments.program = program_.value_or(std::vector<std::string>());
     // `witan lock` and `witan elect` have an example in their own error.
     const bool needs_program = program_ || row.declared.program == cli::Subcommand::Program::Required;

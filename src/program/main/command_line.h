@@ -6,12 +6,12 @@
 #include <string_view>
 #include <vector>
 
+#include "core/node/new_history.h"
 #include "foundation/base/function.h"
 #include "foundation/base/result.h"
 #include "program/cli/client_command.h"
 #include "program/cli/import/import_consul.h"
 #include "program/main/cert_command.h"
-#include "program/main/old_clients.h"
 #include "program/main/word_command.h"
 #include "program/settings/config.h"
 #include "program/settings/sources.h"
@@ -25,6 +25,7 @@ struct ImportZookeeper {
   std::string data_log_dir;              // empty: the logs are in data_dir
   bool json = false;                     // print all contents as JSON instead of a report; only without `target`
   std::optional<config::Config> target;  // the new member; none: only read the data
+  node::HistoryOptions new_history{};
 };
 
 // `witan import etcd SNAPSHOT`.
@@ -33,7 +34,7 @@ struct ImportEtcd {
   bool skip_hash_check = false;
   bool json = false;
   bool has_name = false;  // the name of `target` is no default
-  int64_t revision_bump = 0;
+  node::HistoryOptions new_history{};
   std::optional<config::Config> target;  // the new member; none: only check the file
 };
 
@@ -45,8 +46,7 @@ struct Restore {
   std::string history{};
   bool json = false;
   bool has_name = false;  // as in ImportEtcd
-  int64_t revision_bump = 0;
-  SessionFlags sessions{};
+  node::HistoryOptions new_history{};
   std::optional<config::Config> target;  // the new member; none: only check the file
 };
 
@@ -54,8 +54,7 @@ struct Restore {
 struct Recover {
   std::string data_dir;     // data directory of a stopped member
   uint32_t written_at = 0;  // as in Config
-  int64_t revision_bump = 0;
-  SessionFlags sessions{};
+  node::HistoryOptions new_history{};
   bool dry_run = false;  // only print the member's state
   bool json = false;     // print the state as JSON; only with dry_run
   bool yes = false;      // do not ask for confirmation

@@ -1,5 +1,7 @@
 // `witan import`, `witan restore` and `witan recover`
+#include <filesystem>
 #include <string>
+#include <system_error>
 #include <utility>
 
 #include <fmt/format.h>
@@ -26,28 +28,41 @@ constexpr cli::Parameter kBumpRevision{
     .name = "--bump-revision",
     .kind = DataFlag::Literal,
     .help =
-        "raise the revision by N and compact there, so that watches and caches of clients that have seen the old "
-        "cluster start again; 1000000000 is enough unless the cluster was restored after this backup was taken",
+        "for clients that cannot store 16 digits: raise the revision by N, and not to the microseconds since 1970; "
+        "1000000000 is enough unless the cluster was restored after this data was saved",
     .value = "N",
     .least = 1,
     .most = int64_t{1} << 60};
-constexpr cli::Parameter kEndSessions{"--end-sessions", DataFlag::Switch,
-                                      "for clients that still run: raise the revision, refuse all leases and sessions, "
-                                      "and hold writes until their owners must have noticed"};
+constexpr cli::Parameter kEndSessions{
+    "--end-sessions", DataFlag::Switch,
+    "raise the revision, hold writes, and end all leases and sessions (default true); --end-sessions=false is for a "
+    "planned move that loses no write"};
 constexpr cli::Parameter kHoldWrites{
     "--hold-writes", DataFlag::Text,
-    "how long --end-sessions holds writes (default: the longest TTL in the data, at least 1m and at most 5m)", "TIME"};
+    "how long writes are held (default: the longest TTL that clients have used, at least 1m and at most 5m)", "TIME"};
+constexpr std::string_view kFlagsOfNewHistory = "--bump-revision --end-sessions --hold-writes";
 
-Result<SessionFlags> session_flags_of(const cli::Arguments& arguments) {
-  SessionFlags flags{.end_sessions = arguments.has("--end-sessions")};
-  if (!arguments.has("--hold-writes")) return flags;
+Result<node::HistoryOptions> history_options_of(const cli::Arguments& arguments) {
+  node::HistoryOptions options{.end_sessions = !arguments.switched_off.contains("--end-sessions"),
+                               .revision_bump = arguments.number("--bump-revision", 0)};
+  if (!arguments.has("--hold-writes")) return options;
   // The upper limit catches a wrong unit, because no command shortens a hold.
   const Duration hold = config::parse_duration(arguments.text("--hold-writes")).value_or(Duration::zero());
   if (hold < milliseconds(1) || hold > seconds(3600)) {
     return fail(Code::Invalid, "--hold-writes: expected a time between 1ms and 1h, such as 30s");
   }
-  flags.hold_writes = hold;
-  return flags;
+  options.hold_writes = hold;
+  return options;
+}
+
+// Whether the import prepares `witan zookeeper` on the directory of the stopped ZooKeeper, which has all writes. Any
+// other directory may be a copy from before the last writes.
+bool is_drop_in(const ImportZookeeper& options) {
+  std::error_code unresolved;
+  const auto resolved = [&](const std::filesystem::path& path) {
+    return std::filesystem::weakly_canonical(std::filesystem::absolute(path / "", unresolved), unresolved) / "";
+  };
+  return options.target && resolved(options.target->data_dir) == resolved(options.data_dir + "/witan") && !unresolved;
 }
 
 bool has_own_name(const Parsed& parsed, const config::Config& config) {
@@ -69,6 +84,10 @@ Result<Invocation> read_zookeeper_import(const Parsed& parsed) {
                 fmt::format("an import fills the whole tree, but --zookeeper-root is {}: remove this setting",
                             options.target->zookeeper.root));
   }
+  options.new_history = TRY(history_options_of(arguments));
+  if (is_drop_in(options) && !arguments.has("--end-sessions") && !arguments.has("--hold-writes")) {
+    options.new_history.end_sessions = false;
+  }
   return Invocation{.import_zookeeper = std::move(options)};
 }
 
@@ -77,7 +96,7 @@ Result<Invocation> read_etcd_import(const Parsed& parsed) {
   ImportEtcd options{.file = arguments.text("SNAPSHOT"),
                      .skip_hash_check = arguments.has("--skip-hash-check"),
                      .json = arguments.has("--json"),
-                     .revision_bump = arguments.number("--bump-revision", 0)};
+                     .new_history = TRY(history_options_of(arguments))};
   if (!arguments.has("--dry-run")) options.target = TRY(read_founder(parsed));
   options.has_name = options.target && has_own_name(parsed, *options.target);
   return Invocation{.import_etcd = std::move(options)};
@@ -104,8 +123,7 @@ Result<Invocation> read_restore(const Parsed& parsed) {
                   .key_file = arguments.text("--key-file"),
                   .history = arguments.text("--history"),
                   .json = arguments.has("--json"),
-                  .revision_bump = arguments.number("--bump-revision", 0)};
-  options.sessions = TRY(session_flags_of(arguments));
+                  .new_history = TRY(history_options_of(arguments))};
   if (arguments.has("--to")) options.to = TRY(cli::parse_moment("--to", arguments.text("--to")));
   if (arguments.has("--dry-run")) return Invocation{.restore = std::move(options)};
   if (parsed.server && (arguments.has("--config") || has_setting_flags(parsed))) {
@@ -118,12 +136,11 @@ Result<Invocation> read_restore(const Parsed& parsed) {
 
 Result<Invocation> read_recover(const Parsed& parsed) {
   const cli::Arguments& arguments = parsed.arguments;
-  const SessionFlags sessions = TRY(session_flags_of(arguments));
+  const node::HistoryOptions new_history = TRY(history_options_of(arguments));
   const config::Config config = TRY(read_config(parsed));
   return Invocation{.recover = Recover{.data_dir = config.data_dir,
                                        .written_at = config.written_at,
-                                       .revision_bump = arguments.number("--bump-revision", 0),
-                                       .sessions = sessions,
+                                       .new_history = new_history,
                                        .dry_run = arguments.has("--dry-run"),
                                        .json = arguments.has("--json"),
                                        .yes = arguments.has("--yes")}};
@@ -134,13 +151,19 @@ CommandRow zookeeper_import() {
       .name = "zookeeper",
       .summary =
           "Create a cluster of one member from ZooKeeper's snapshots and transaction logs: nodes, ACLs, sessions.",
+      .help =
+          "With --data-dir DIR/witan, where `witan zookeeper` looks for its data, the sessions continue by default.\n",
       .parameters = {{"DIR", DataFlag::Text, "dataDir of zoo.cfg; no server may be running on it", {}, true},
                      {"--data-log-dir", DataFlag::Text,
                       "dataLogDir of zoo.cfg, if it has one; DIR itself if no transaction log exists", "DIR"},
                      {"--dry-run", DataFlag::Switch, "read and check all data and print a report; change nothing"},
-                     {"--json", DataFlag::Switch, "with --dry-run: print all contents as JSON"}},
+                     {"--json", DataFlag::Switch, "with --dry-run: print all contents as JSON"},
+                     kBumpRevision,
+                     kEndSessions,
+                     kHoldWrites},
       .rules = {{"--json", DataRule::Needs, "--dry-run", "--json is for --dry-run: an import prints what it did"},
-                {kFlagsOfNewMember, DataRule::IdleWith, "--dry-run"}}};
+                {kFlagsOfNewMember, DataRule::IdleWith, "--dry-run"},
+                {kFlagsOfNewHistory, DataRule::IdleWith, "--dry-run"}}};
   return {.declared = declared,
           .read = or_usage_error<read_zookeeper_import>,
           .settings = CommandRow::Settings::OfNewDirectory};
@@ -159,9 +182,11 @@ CommandRow etcd_import() {
                      kReportAsJson,
                      {"--skip-hash-check", DataFlag::Switch,
                       "accept a file without a checksum, such as member/snap/db of a stopped etcd"},
-                     kBumpRevision},
+                     kBumpRevision,
+                     kEndSessions,
+                     kHoldWrites},
       .rules = {{kFlagsOfNewMember, DataRule::IdleWith, "--dry-run"},
-                {"--bump-revision", DataRule::IdleWith, "--dry-run"}}};
+                {kFlagsOfNewHistory, DataRule::IdleWith, "--dry-run"}}};
   return {
       .declared = declared, .read = or_usage_error<read_etcd_import>, .settings = CommandRow::Settings::OfEtcdImport};
 }
@@ -203,8 +228,7 @@ Family restore_command() {
           "then\n"
           "start them. The data directory must be empty. `witan serve` takes the same settings afterwards.\n"
           "For other dialects, append the command of the server: `-- etcd FLAGS`, `-- zookeeper zoo.cfg` or\n"
-          "`-- consul agent FLAGS`.\n"
-          "Add --end-sessions, unless all clients are stopped.\n",
+          "`-- consul agent FLAGS`.\n",
       .parameters = {{"FILE",
                       DataFlag::Text,
                       "a file of `witan backup`, or a directory of `witan archive`; also s3://",
@@ -219,8 +243,7 @@ Family restore_command() {
                      kEndSessions,
                      kHoldWrites,
                      kFileOfServe},
-      .rules = {{"--hold-writes", DataRule::NeedsSwitch, "--end-sessions"},
-                {kFlagsOfNewMember, DataRule::IdleWith, "--dry-run"},
+      .rules = {{kFlagsOfNewMember, DataRule::IdleWith, "--dry-run"},
                 {"--config --bump-revision --end-sessions --hold-writes", DataRule::IdleWith, "--dry-run"}}};
   return {
       "restore",
@@ -232,8 +255,7 @@ Family recover_command() {
       .summary = "After a permanent loss of the majority: make one stopped member the only member of a new cluster.",
       .help =
           "The new cluster has all keys of this member, whose state is printed first. Use --dry-run on every member\n"
-          "that is left, and recover the member with the newest log. The others join it with empty data directories.\n"
-          "Add --end-sessions, unless all clients are stopped.\n",
+          "that is left, and recover the member with the newest log. The others join it with empty data directories.\n",
       .parameters = {{"--dry-run", DataFlag::Switch, "print the member's state; change nothing"},
                      {"--json", DataFlag::Switch, "with --dry-run: print the state as JSON"},
                      {"--yes", DataFlag::Switch, "do not ask for confirmation"},
@@ -242,7 +264,6 @@ Family recover_command() {
                      kHoldWrites,
                      kFileOfServe},
       .rules = {{"--json", DataRule::Needs, "--dry-run", "--json is for --dry-run"},
-                {"--hold-writes", DataRule::NeedsSwitch, "--end-sessions"},
                 {"--yes --bump-revision --end-sessions --hold-writes", DataRule::IdleWith, "--dry-run"}}};
   return {
       "recover",

@@ -103,16 +103,21 @@ Result<std::string> import_etcd(const ImportEtcd& options, const node::DiskConte
   if (!options.target) return options.json ? json.close('}').take() + '\n' : text + "nothing was written\n";
 
   const config::Config& target = *options.target;
-  const store::Revision revision = imported.store->revision() + options.revision_bump;
+  const node::HistoryPlan plan = TRY(node::plan_new_history(*imported.store, options.new_history));
+  const store::Revision revision = imported.store->revision() + plan.revision_bump;
   progress.show("writing and checking the data directory");
-  node::Backup backup{std::move(imported.store), imported.checksum, options.revision_bump, !options.has_name};
+  node::Backup backup{
+      .store = std::move(imported.store), .checksum = imported.checksum, .takes_any_name = !options.has_name};
+  backup.follow(plan);
   const node::Identity identity =
       TRY(node::create_member_from_backup(node_options(target), context, std::move(backup)));
   json.field("data_dir", target.data_dir).field("cluster_id", fmt::format("{:x}", identity.cluster_id));
+  write_history_plan(json, revision, plan);
   if (options.json) return json.close('}').take() + '\n';
   text += fmt::format("wrote {}: {} of the new cluster {:x}, at revision {}\n", target.data_dir,
                       target.initial_cluster.size() > 1 ? "member " + target.name : "the only member",
                       identity.cluster_id, revision);
+  text += plan.text();
   if (target.initial_cluster.size() > 1) {
     text += "import the same file with the same --initial-cluster on every other member before it starts\n";
   }

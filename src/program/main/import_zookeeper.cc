@@ -16,17 +16,20 @@ namespace {
 namespace zookeeper = migrate::zookeeper;
 
 // Creates the data directory and returns the report about it.
-Result<std::string> create_data_directory(const config::Config& target, const node::DiskContext& context,
+Result<std::string> create_data_directory(const ImportZookeeper& options, const node::DiskContext& context,
                                           zookeeper::Imported& imported) {
+  const config::Config& target = *options.target;
   auto store = TRY(zookeeper::make_store(imported));
   const store::Revision revision = store->revision();
   const auto compare = [&](const store::Store& written) { return zookeeper::compare(written, imported); };
-  const auto identity = TRY(node::create_cluster_from_state(node_options(target), context, std::move(store), compare));
+  const node::HistoryPlan plan = TRY(node::plan_new_history(*store, options.new_history));
+  const auto identity =
+      TRY(node::create_cluster_from_state(node_options(target), context, std::move(store), compare, plan));
   TRY(config::mark_exact_reading(context.disk, target.data_dir));
   return fmt::format(
       "wrote {}: member {} of the new cluster {:x}, at zxid {:#x}; every node, list of ACLs and session was read back "
-      "and compared\nimport on no other machine, because each import makes a cluster of its own\n",
-      target.data_dir, target.name, identity.cluster_id, revision.value);
+      "and compared\n{}import on no other machine, because each import makes a cluster of its own\n",
+      target.data_dir, target.name, identity.cluster_id, revision.value, plan.text());
 }
 
 // A snapshot without any log may be all that the operator has, and releases have imported it. So that gets a warning.
@@ -62,7 +65,7 @@ Result<> import_zookeeper(const ImportZookeeper& options, const node::DiskContex
     }
     return {};
   }
-  const std::string result = TRY(create_data_directory(*options.target, context, imported));
+  const std::string result = TRY(create_data_directory(options, context, imported));
   TRY(supersede_export(context.disk, options.data_dir, options.target->data_dir));
   write(zookeeper::describe(imported) + result);
   return {};

@@ -11,7 +11,6 @@
 #include "core/node/survivor.h"
 #include "foundation/base/json.h"
 #include "foundation/base/printable.h"
-#include "program/main/old_clients.h"
 
 namespace witan::server {
 namespace {
@@ -88,7 +87,7 @@ Result<> recover(const Recover& options, const node::DiskContext& context, Funct
     return {};
   }
   write(kRisk);
-  const OldClientPlan plan = plan_for_old_clients(*survivor.store, options.revision_bump, options.sessions, {});
+  const node::HistoryPlan plan = TRY(node::plan_new_history(*survivor.store, options.new_history));
   write(plan.text());
   if (!options.yes) {
     TRY(confirm());

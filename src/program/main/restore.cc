@@ -28,8 +28,6 @@ std::string describe(const Restore& options, const store::Store& store) {
   const store::Usage usage = store.usage();
   std::string text = fmt::format("read {}: revision {}, {} keys, {} leases and sessions\n", options.file,
                                  store.revision(), usage.keys, usage.leases);
-  if (usage.leases > 0 && !options.sessions.end_sessions)
-    text += "a restored lease or session has its full time again, counted from the first start\n";
   for (const store::AlarmChange& alarm : store.alarms()) {
     text += fmt::format("the alarm {} of member {} was active; it is not restored\n",
                         alarm.kind == store::AlarmKind::Corrupt ? "CORRUPT" : "NOSPACE", alarm.member);
@@ -73,19 +71,16 @@ Result<node::Backup> read_for_founding(const Restore& options, env::Disk& disk, 
   if (!foreign) text += describe(options, *backup.store);
   if (!backup.store->access()->settings.enabled && options.target->cluster.file->founders != 0)
     text += "access control was off and will be on, so each client needs credentials: see `witan grant --help`\n";
-  // A migration stops the old service first and loses no write, so its clients may keep their leases and revisions.
-  if (foreign && !options.sessions.hold_writes) {
-    text +=
-        "revisions, leases and sessions continue. If clients wrote after this data was saved, begin again with "
-        "empty data directories and --hold-writes\n";
-  } else {
-    const OldClientPlan plan = plan_for_old_clients(*backup.store, 0, options.sessions, report.archive_ends);
-    backup.revision_bump = plan.revision_bump;
-    backup.plan = plan.steps;
-    text += plan.text();
-  }
+  const node::HistoryPlan plan = TRY(node::plan_new_history(*backup.store, options.new_history, report.archive_ends));
+  backup.follow(plan);
+  text += plan.text();
   for (const auto line : absl::StrSplit(text, '\n', absl::SkipEmpty())) log.info("{}", std::string(line));
   return backup;
+}
+
+void write_history_plan(wire::JsonWriter& out, store::Revision first_revision, const node::HistoryPlan& plan) {
+  out.field("new_revision", first_revision.value).field("jumps_at_start", plan.steps.owes_jump());
+  out.field("hold_writes_ms", plan.steps.hold_ms).field("client_warnings", plan.warnings);
 }
 
 std::vector<std::string> warnings_about_founders(const config::Config& target) {
@@ -125,16 +120,13 @@ Result<std::string> restore(const Restore& options, const node::DiskContext& con
                              : "the file is whole; nothing was written\n");
 
   const config::Config& target = *options.target;
-  const OldClientPlan plan =
-      plan_for_old_clients(*backup.store, options.revision_bump, options.sessions, report.archive_ends);
-  backup.revision_bump = plan.revision_bump;
-  backup.plan = plan.steps;
+  const node::HistoryPlan plan = TRY(node::plan_new_history(*backup.store, options.new_history, report.archive_ends));
+  backup.follow(plan);
   backup.takes_any_name = !options.has_name;
   const store::Revision revision = backup.store->revision() + backup.revision_bump;
   const auto identity = TRY(node::create_member_from_backup(node_options(target), context, std::move(backup)));
   report.json.field("data_dir", target.data_dir).field("cluster_id", fmt::format("{:x}", identity.cluster_id));
-  report.json.field("new_revision", revision.value).field("jumps_at_start", plan.steps.owes_jump());
-  report.json.field("hold_writes_ms", plan.steps.hold_ms).field("client_warnings", plan.warnings);
+  write_history_plan(report.json, revision, plan);
   text += fmt::format("wrote {}: member {} of the new cluster {:x} ({}), at revision {}\n", target.data_dir,
                       target.name, identity.cluster_id, names(target), revision);
   text += plan.text();

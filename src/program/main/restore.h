@@ -6,6 +6,7 @@
 
 #include "core/node/data_directory.h"
 #include "foundation/base/result.h"
+#include "foundation/wire/json.h"
 #include "program/main/command_line.h"
 
 namespace witan::server {
@@ -18,6 +19,9 @@ Result<std::string> restore(const Restore& options, const node::DiskContext& con
 // Reads the backup, or the data of etcd or ZooKeeper, of `witan serve --restore-from`, with its plan for old clients,
 // and logs the report.
 Result<node::Backup> read_for_founding(const Restore& options, env::Disk& disk, const Logger& log);
+
+// Adds the fields of a report that describe the start of the new history.
+void write_history_plan(wire::JsonWriter& out, store::Revision first_revision, const node::HistoryPlan& plan);
 
 // The warnings about the members of a cluster that `target` founds from a file. The file has no list of members, so
 // the command cannot know whether other machines found a second cluster from the same file.

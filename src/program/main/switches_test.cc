@@ -140,18 +140,23 @@ States states_of(const Invocation& in, const std::string& name) {
   if (in.cert) return {{"--json", in.cert->json}};
   if (const auto& it = in.import_consul)
     return {{"--json", it->json}, {"--prune", it->prunes}, {"--dry-run", it->dry_run}};
-  if (const auto& it = in.import_zookeeper) return {{"--json", it->json}, {"--dry-run", !it->target}};
+  if (const auto& it = in.import_zookeeper) {
+    return {{"--json", it->json}, {"--dry-run", !it->target}, {"--end-sessions", it->new_history.end_sessions}};
+  }
   if (const auto& it = in.import_etcd) {
-    return {{"--json", it->json}, {"--dry-run", !it->target}, {"--skip-hash-check", it->skip_hash_check}};
+    return {{"--json", it->json},
+            {"--dry-run", !it->target},
+            {"--skip-hash-check", it->skip_hash_check},
+            {"--end-sessions", it->new_history.end_sessions}};
   }
   if (const auto& it = in.restore) {
-    return {{"--json", it->json}, {"--dry-run", !it->target}, {"--end-sessions", it->sessions.end_sessions}};
+    return {{"--json", it->json}, {"--dry-run", !it->target}, {"--end-sessions", it->new_history.end_sessions}};
   }
   if (const auto& it = in.recover) {
     return {{"--json", it->json},
             {"--dry-run", it->dry_run},
             {"--yes", it->yes},
-            {"--end-sessions", it->sessions.end_sessions}};
+            {"--end-sessions", it->new_history.end_sessions}};
   }
   return {{"--json", in.text.starts_with('{')}};
 }

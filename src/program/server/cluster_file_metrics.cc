@@ -19,7 +19,7 @@ constexpr env::Metric kClusterFileInfo{
 
 constexpr env::Metric kMayFound{
     "witan_member_may_found", env::MetricKind::Gauge,
-    "1 if the member would help to found a new cluster after the loss of its disk. Only with a cluster file."};
+    "1 if --may-found true lets the member bootstrap an empty cluster after the loss of all disks."};
 
 constexpr env::Metric kMayRestore{
     "witan_member_may_restore", env::MetricKind::Gauge,
@@ -40,9 +40,9 @@ env::MetricPage cluster_file_metrics(const config::Config& config) {
   page.add(kClusterFileInfo, 1,
            fmt::format(R"(newest="{}",oldest="{}",signer="{}")", id_of_authority(file.authorities.back()),
                        id_of_authority(file.authorities.front()), id_of_authority(file.signer())));
-  const bool may_found = founding::founds_when_empty(config);
-  page.add(kMayFound, may_found ? 1 : 0);
-  page.add(kMayRestore, may_found && !config.cluster.restore_from.empty() ? 1 : 0);
+  const bool is_founder = founding::is_founder(config);
+  page.add(kMayFound, is_founder && config.cluster.may_found == true ? 1 : 0);
+  page.add(kMayRestore, is_founder && !config.cluster.restore_from.empty() ? 1 : 0);
   // CertificateWatcher reports the trusted CA that lasts longest. After the step `add`, that CA does not sign yet.
   const Result<os::Validity> valid = os::validity_of_authority(file.signer());
   if (valid && config.tls.clients.files.issue) {

@@ -71,9 +71,9 @@ std::string advice_for_zookeeper_data(const config::Config& config, const std::s
   const std::string target = directory == config.data_dir ? "NEW" : shell_word(config.data_dir);
   return fmt::format("run `witan import zookeeper {0} --data-dir {1}{2}` and start Witan with its data in {1}{3}",
                      source, target, flags_of_member(config),
-                     config.initial_cluster.size() > 1
-                         ? ". Do so only on the last leader, and add the other servers with `witan member add`"
-                         : "");
+                     config.initial_cluster.size() > 1 ? ". Do so only on the last leader, start it without the other "
+                                                         "servers in its settings, and add them with `witan member add`"
+                                                       : "");
 }
 
 Result<> check_other_data(env::Disk& disk, const std::string& directory, const config::Config& config) {

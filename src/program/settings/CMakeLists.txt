@@ -24,5 +24,5 @@ witan_module(
        api/consul foundation/os services/watches
   TEST_DEPS foundation/env/testing
   TEST_LIBS witan_fake_client
-  LIBS absl::strings witan::re2 tomlplusplus::tomlplusplus witan::yaml
+  LIBS absl::strings absl::time witan::re2 tomlplusplus::tomlplusplus witan::yaml
   PARTS etcd)

@@ -21,7 +21,7 @@ struct ClusterConfig {
   std::optional<bool> tls;  // none: true, unless the file has adopted the cluster
   std::vector<std::string> certificate_hosts;
   Duration certificate_lifetime = std::chrono::days(90);
-  bool may_found = true;
+  std::optional<bool> may_found;  // none: only a restore, or a bootstrap on the first day of the file
   std::string members_file;
   std::string survivor;            // of --recover
   uint64_t abandoned_cluster = 0;  // of --recover
@@ -31,7 +31,9 @@ struct ClusterConfig {
   std::string restore_key_file;
   std::string restore_log_dir;             // dataLogDir, if restore_from is a dataDir of ZooKeeper
   std::set<std::string> restore_founders;  // empty: those of the file
+  bool end_sessions = true;                // these three as in node::HistoryOptions
   std::optional<Duration> hold_writes;
+  int64_t revision_bump = 0;
   uint64_t cleared_copy_mark = 0;  // also without a cluster file
   uint64_t ignored_successor = 0;
   // Derived from the seeds, for clients that follow the membership.

@@ -10,6 +10,7 @@
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_join.h>
 #include <absl/strings/str_split.h>
+#include <absl/time/time.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -18,11 +19,12 @@
 #include "foundation/os/cluster_key.h"
 #include "foundation/os/files/credential_text.h"
 #include "foundation/os/input_file.h"
+#include "foundation/wire/json.h"
 
 namespace witan::config {
 namespace {
 
-constexpr std::string_view kClusterFields[] = {"name", "seeds", "members", "founders",
+constexpr std::string_view kClusterFields[] = {"name", "seeds", "members", "founders", "created",
                                                "id",   "keys",  "signer",  "checksum"};
 constexpr os::CredentialFormat kClusterFormat{"witan-cluster 1", kClusterFields};
 constexpr std::string_view kAdopted = "adopted";
@@ -55,6 +57,16 @@ Result<> read_founders(const os::CredentialText& text, ClusterFile& file) {
   if (file.named_founders.empty() || file.named_founders.size() == file.founders) return {};
   return fail(Code::Invalid, fmt::format("{} members found the cluster, but {} founders are named", file.founders,
                                          file.named_founders.size()));
+}
+
+Result<WallTime> parse_creation_time(const std::string& text) {
+  absl::Time time = absl::UnixEpoch();
+  const bool is_time = text.empty() || absl::ParseTime(absl::RFC3339_full, text, &time, nullptr);
+  constexpr int64_t kLatestMs = int64_t{1} << 47;  // before the year 9999, so that the time can be written again
+  if (is_time && time >= absl::UnixEpoch() && absl::ToUnixMillis(time) < kLatestMs) {
+    return WallTime{absl::ToUnixMillis(time)};
+  }
+  return fail(Code::Invalid, "created must be a time such as 2027-01-31T12:00:00Z");
 }
 
 }  // namespace
@@ -110,6 +122,7 @@ Result<ClusterFile> parse_cluster_file(std::string_view bytes) {
   }
   if (!file.keys.empty()) TRY(os::parse_cluster_keys(absl::StrJoin(file.keys, "\n")));
   file.seeds = TRY(parse_seeds(text.get("seeds")));
+  file.created = TRY(parse_creation_time(text.get("created")));
   TRY(read_founders(text, file));
   return file;
 }
@@ -121,6 +134,7 @@ Result<std::string> format_cluster_file(const ClusterFile& file) {
                  {"seeds", absl::StrJoin(file.seeds, ",", add_seed)},
                  {"members", file.founders == 0 ? std::string(kAdopted) : std::to_string(file.founders)},
                  {"founders", absl::StrJoin(file.named_founders, ",")},
+                 {"created", file.created == WallTime() ? "" : wire::time_text(file.created)},
                  {"id", file.id},
                  {"keys", absl::StrJoin(file.keys, ",")},
                  {"signer", file.newest_signs ? "new" : ""}},

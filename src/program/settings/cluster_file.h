@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "foundation/base/time.h"
 #include "foundation/env/address.h"
 #include "foundation/os/authority.h"
 
@@ -24,6 +25,7 @@ struct ClusterFile {
   std::vector<std::string> keys;  // lines of a key file; empty: an adopted cluster keeps its own protection
   std::vector<os::CertifiedKey> authorities;
   bool newest_signs = false;
+  WallTime created{};  // by `witan init`; 0: the file does not say
 };
 
 // The errors of these functions are Invalid, and contain no secret.

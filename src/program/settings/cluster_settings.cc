@@ -70,6 +70,11 @@ Parsed<void> set_hold_at_start(Config& config, std::string_view text) {
   return {};
 }
 
+Parsed<void> set_revision_bump(Config& config, std::string_view text) {
+  config.cluster.revision_bump = static_cast<int64_t>(TRY(parse_number(text, 1, uint64_t{1} << 60)));
+  return {};
+}
+
 Parsed<void> set_restore_founders(Config& config, std::string_view text) {
   config.cluster.restore_founders = parse_member_names(text).value_or(std::set<std::string>());
   if (config.cluster.restore_founders.empty()) return std::unexpected("expected names of servers, separated by commas");
@@ -95,8 +100,9 @@ constexpr Setting kClusterSettings[] = {
      "with --cluster: validity of that certificate, which is renewed after a third of it (default 90d)",
      set_certificate_lifetime},
     {"may-found", "true|false",
-     "with --cluster: false forbids a founding, also after the loss of all disks (default true)",
-     [](Config& c, std::string_view t) { return set_bool(c.cluster.may_found, t); }},
+     "with --cluster: true lets empty servers bootstrap an empty cluster at any time, and false also forbids a restore "
+     "(default: only within a day after witan init)",
+     [](Config& c, std::string_view t) { return set_bool(c.cluster.may_found.emplace(), t); }},
     {"members-file", "FILE", "with --cluster: only the servers that the file lists may be members (default: none)",
      set_cluster_text<&ClusterConfig::members_file>},
     {"recover", "NAME:CLUSTER",
@@ -125,8 +131,17 @@ constexpr Setting kClusterSettings[] = {
     {"restore-founders", "NAMES", "the servers that restore (default: the founders in the cluster file)",
      set_restore_founders},
     {"hold-writes", "DURATION",
-     "how long --recover and --restore-from hold writes before they end all sessions (default: 1m to 5m, by the TTLs)",
+     "how long --recover, --restore-from and a late bootstrap hold writes before they end all sessions (default: 1m to "
+     "5m, by the TTLs)",
      set_hold_at_start},
+    {"end-sessions", "true|false",
+     "false is for a planned move that loses no write: leases and revisions continue, and no write is held (default "
+     "true)",
+     [](Config& c, std::string_view t) { return set_bool(c.cluster.end_sessions, t); }},
+    {"bump-revision", "N",
+     "for clients that cannot store 16 digits: a bootstrap, restore or recovery raises the revision by N (default: to "
+     "the microseconds since 1970)",
+     set_revision_bump},
 };
 
 // Returns `host` with the port of `listen`. Returns nothing if the port is off. Also returns nothing if the port
@@ -333,8 +348,8 @@ Result<> check_cluster_settings(Config& config) {
   if (cluster.restore_from.empty() && (!cluster.restore_log_dir.empty() || !cluster.restore_founders.empty())) {
     return fail(Code::Invalid, "--restore-log-dir and --restore-founders need --restore-from");
   }
-  const bool changes_members =
-      !cluster.members_file.empty() || !cluster.survivor.empty() || !cluster.restore_from.empty() || !cluster.may_found;
+  const bool changes_members = !cluster.members_file.empty() || !cluster.survivor.empty() ||
+                               !cluster.restore_from.empty() || cluster.may_found == false;
   const bool changes_ports =
       !cluster.bind.empty() || !cluster.advertise.empty() || cluster.tls || !cluster.certificate_hosts.empty();
   if (cluster.path.empty() && (changes_members || changes_ports)) {

@@ -21,11 +21,13 @@ std::vector<IdleSettings> idle_settings_of(const Config& config) {
   const bool has_file = cluster.file.has_value();
   const std::string& certificate = config.tls.clients.files.certificate;
   return {
-      {"cert-lifetime hold-writes may-found ignore-successor", cluster.path.empty(), "without --cluster"},
+      {"cert-lifetime hold-writes end-sessions bump-revision may-found ignore-successor", cluster.path.empty(),
+       "without --cluster"},
       {"cert-lifetime cert-hosts", has_file && certificate != cluster.path,
        "with --cert-file, or without --cluster-tls"},
-      {"hold-writes", has_file && cluster.survivor.empty() && cluster.restore_from.empty(),
-       "without --recover or --restore-from"},
+      {"hold-writes end-sessions",
+       has_file && cluster.survivor.empty() && cluster.restore_from.empty() && cluster.may_found != true,
+       "without --recover, --restore-from or --may-found true"},
       {"cluster-bind", has_file && cluster.file->founders == 0, "in an adopted cluster, which keeps its ports"},
       {"initial-cluster-token", has_file, "with --cluster"},
       {"initial-cluster", !config.join.empty(), "with --join"},

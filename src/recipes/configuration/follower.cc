@@ -29,7 +29,7 @@ bool is_temporary(const Error& error) {
 }
 
 Follower::Follower(client::Session& session, Keys keys, FollowerOptions options, Handlers handlers)
-    : api_(session.api()), keys_(std::move(keys)), name_(std::move(options.name)),
+    : session_(session), api_(session.api()), keys_(std::move(keys)), name_(std::move(options.name)),
       parse_timeout_(options.parse_timeout), handlers_(std::move(handlers)), stable_(std::move(options.initial)),
       unparsed_(std::move(options.unparsed)),
       min_version_(std::max({options.earlier_version, number_of(stable_), number_of(unparsed_)})),
@@ -102,10 +102,16 @@ std::vector<VersionId> Follower::candidates() const {
   return ids;
 }
 
+// The hold of writes after a restore ends with the first new lease, at which the reporter calls reconcile().
+bool Follower::awaits_end_of_restore() const {
+  return number_of(stable_) != 0 && !history_.contains(stable_->id) && !session_.has_lease_of_present_history();
+}
+
 // Walks from the newest version to the first accepted one. `wanted` collects the versions on the way that the parser
 // has not finally rejected, because each of them could still replace the result.
 std::vector<VersionId> Follower::select_stable() {
   std::vector<VersionId> wanted;
+  if (awaits_end_of_restore()) return wanted;
   for (const VersionId& id : candidates()) {
     // Prevents a downgrade by a temporary error:
     //   1. The program has version 2.

@@ -115,6 +115,8 @@ class Follower {
   void reconcile();
   // The versions that may become stable_, the best one first.
   std::vector<VersionId> candidates() const;
+  // Whether a restore may have rolled the history back, and an administrator can still correct the history.
+  bool awaits_end_of_restore() const;
   // Sets stable_ to the best candidate that is accepted. Returns the better candidates without a verdict, in order.
   std::vector<VersionId> select_stable();
   // Drops the results for versions that cannot be selected any more.
@@ -146,6 +148,7 @@ class Follower {
   // The reason why a follower that has examined all candidates is not ready; empty if the follower is ready.
   std::string reason_not_ready() const;
 
+  const client::Session& session_;
   client::Api& api_;
   const Keys keys_;
   const std::string name_;

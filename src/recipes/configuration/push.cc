@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "client/connection/error_kind.h"
 #include "foundation/base/check.h"
 #include "foundation/base/planted.h"
 #include "foundation/wire/json.h"
@@ -44,6 +45,10 @@ Error as_read_error(Error error) {
   return error;
 }
 
+Error numbers_used_up(const Keys& keys) {
+  return {Code::Exhausted, fmt::format("all version numbers are used: delete the key {}", keys.history())};
+}
+
 }  // namespace
 
 Push::Push(client::Api& api, Keys keys, PushRequest request, Function<void(const Progress&)> on_progress,
@@ -76,7 +81,7 @@ void Push::take_lease() {
   setup_timer_.start(kProbeDelay, [this] {
     api_.grant({.ttl = 1, .use_reserve = session_->uses_reserve()}, request_.request_timeout,
                guard_.wrap([this](const auto& probe) {
-                 if (!probe && !is_retryable(probe.error()) && lease_ == 0) abort(probe.error());
+                 if (!probe && lease_ == 0 && !ending_) on_grant_refused(probe.error());
                }));
   });
   session_->with_lease(request_.request_timeout, [this](const Result<client::LeaseId>& lease) {
@@ -88,6 +93,48 @@ void Push::take_lease() {
     session_->listen({.on_lost = on_lost, .on_granted = {}, .on_renewed = {}});
     start_watch();
   });
+}
+
+void Push::on_grant_refused(const Error& error) {
+  if (client::error_kind(error) == client::ErrorKind::WritesHeld) return repair_during_hold();
+  if (!is_retryable(error)) abort(error);
+}
+
+// ---- During the hold of a restore
+
+void Push::repair_during_hold() {
+  if (request_.canary_percent > 0) {
+    return abort({Code::Refused,
+                  "writes are held after a restore, so no follower can be a canary: push without "
+                  "canaries, or try again later"});
+  }
+  session_.reset();
+  api_.range({.key = keys_.history()}, request_.request_timeout,
+             guard_.wrap([this](const Result<client::RangeResponse>& history) {
+               if (!ending_) history ? send_repair(*history) : abort(as_read_error(history.error()));
+             }));
+}
+
+// A follower writes a new report after the hold, so the transaction fails if it would pass over a follower's vote.
+void Push::send_repair(const client::RangeResponse& response) {
+  revision_ = response.header.revision;
+  history_key_ = response.kvs.empty() ? client::KeyValue() : response.kvs.front();
+  history_ = history_in(history_key_);
+  if (!history_) return abort(history_.error());
+  if (history_->last == kMaxNumber) return abort(numbers_used_up(keys_));
+  offer_.id = VersionId::of(++history_->last, request_.bytes);
+  client::TxnRequest request{
+      .compare = {Compare::mod_revision(keys_.history(), CompareResult::Equal, history_key_.mod_revision)},
+      .use_reserve = request_.restore.has_value(),
+      .despite_hold = true};
+  add_activation(request, *history_);
+  ending_ = true;  // cancel() cannot withdraw this write
+  api_.txn(request, request_.request_timeout, guard_.wrap([this](const Result<client::TxnResponse>& done) {
+    if (!done) return finish(client::certainly_not_done(done.error()) ? done.error() : unknown_outcome());
+    if (!done->succeeded) return finish(fail(Code::Unavailable, "the configuration has changed meanwhile: try again"));
+    phase_ = Phase::Spreading;
+    finish({});
+  }));
 }
 
 // ---- The view -----------------------------------------------------------------------------------
@@ -211,9 +258,7 @@ void Push::report_progress() {
 }
 
 void Push::make_offer(History history) {
-  if (history.last == kMaxNumber) {
-    return abort({Code::Exhausted, fmt::format("all version numbers are used: delete the key {}", keys_.history())});
-  }
+  if (history.last == kMaxNumber) return abort(numbers_used_up(keys_));
   offer_.id = VersionId::of(++history.last, request_.bytes);
   client::TxnRequest request = if_unchanged();
   request.success = {
@@ -259,6 +304,13 @@ void Push::activate(History history) {
   if (history.last != number || history.find(number) != nullptr) {
     return abort({Code::Refused, fmt::format("the key {} was changed during the push", keys_.history())});
   }
+  client::TxnRequest request = if_unchanged();
+  add_activation(request, std::move(history));
+  send(request, Write::Activation);
+}
+
+void Push::add_activation(client::TxnRequest& request, History history) const {
+  const int64_t number = offer_.id.number;
   history.versions.insert(history.versions.begin(), {.id = offer_.id,
                                                      .size = request_.bytes.size(),
                                                      .time = api_.loop().wall(),
@@ -266,7 +318,6 @@ void Push::activate(History history) {
                                                      .note = request_.note,
                                                      .restores = request_.restore.value_or(0)});
   history.versions.resize(std::min(history.versions.size(), kKeptVersions));
-  client::TxnRequest request = if_unchanged();
   // No follower has joined or changed its answer since the view. A follower that has gone does not matter.
   Compare reports_unchanged = Compare::mod_revision(keys_.reports(), CompareResult::Less, revision_ + 1);
   reports_unchanged.range_end = client::prefix_end(keys_.reports());
@@ -281,7 +332,6 @@ void Push::activate(History history) {
     request.success.push_back(
         {client::DeleteRangeRequest{.key = keys_.version(number + 1), .range_end = keys_.version(kMaxNumber) + '\0'}});
   }
-  send(request, Write::Activation);
 }
 
 client::TxnRequest Push::if_unchanged() const {

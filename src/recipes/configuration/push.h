@@ -8,6 +8,9 @@
 //   3. Optionally some followers, the *canaries*, use the version for a time.
 //   4. One transaction *activates* the version: it adds the version to the *history*, if no vote has changed.
 //
+// While a restored cluster holds writes, no follower can vote and no lease is granted. The push of an administrator
+// then takes only step 4, so that the followers never return to the restored version.
+//
 // The push watches these keys, and derives each write from its local copy, the *view*. The view also shows whether a
 // write with a lost response has committed.
 #pragma once
@@ -90,6 +93,10 @@ class Push {
   // Validates the request, and reads the old version for a rollback.
   void start();
   void take_lease();
+  void on_grant_refused(const Error& error);
+  // Reads the history, and activates the version without an offer.
+  void repair_during_hold();
+  void send_repair(const client::RangeResponse& history);
   // Starts to read and watch the keys of the view.
   void start_watch();
   // Empties a stale view when the first result of the next listing arrives, so that the reports stay during an outage.
@@ -108,6 +115,9 @@ class Push {
   // Evaluates the reports while the offer exists: aborts, moves through the canary phases, or activates.
   void collect_answers();
   void activate(History history);
+  // Adds the writes that activate the version to `request`, and the condition that no report has changed since
+  // revision_. `history` has the version's number as its last one.
+  void add_activation(client::TxnRequest& request, History history) const;
   // Returns a transaction that requires the history and the offer to be as in the view.
   client::TxnRequest if_unchanged() const;
   enum class Write : uint8_t { Offer, Activation };

@@ -93,6 +93,7 @@ Result<> Board::apply(const client::Event& change) {
 
 Result<> Board::apply_definition(const client::Event& change) {
   definition_modified_ = change.type == client::EventType::Delete ? 0 : change.kv.mod_revision;
+  definition_created_ = change.kv.create_revision;
   Definition next = TRY(decode<Definition>(change.kv.value));
   if (!next.continues(definition_)) return fail(Code::Invalid, "the partitions and the model cannot change");
   definition_ = std::move(next);
@@ -167,7 +168,14 @@ bool Board::is_idle() const {
 
 // ---- Examination of a partition -----------------------------------------------------------------
 
+// A partition without a record was new in the backup, but may have got data since then.
+bool Board::has_restored_holders(const Entry& entry) const {
+  if (restored_ == 0 || !definition_.is_strict() || definition_.extensions.compares_versions) return false;
+  return std::max(entry.holders_modified, definition_created_) <= restored_;
+}
+
 PartitionView Board::view_of(const Entry& entry) const {
+  if (has_restored_holders(entry)) return {.holders = entry.holders};
   TargetState state = plan_due_ || planning_ ? TargetState::Planning : TargetState::Planned;
   if (is_frozen()) state = TargetState::Frozen;
   const bool timed_out = entry.skips_at && now_ >= *entry.skips_at;

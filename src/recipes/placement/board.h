@@ -91,6 +91,9 @@ class Board {
   // Errors: Invalid if the key is foreign or unreadable. The assignment then stays as it is.
   Result<> apply(const client::Event& change);
 
+  // Takes RangeResponse::restored of the listing. Must precede the first review.
+  void set_restored(Revision restored) { restored_ = restored; }
+
   // The next functions require that the applied changes add up to the state of one revision.
   // Reviews the participants if that is due. Returns the writes of their records.
   std::vector<client::Write> review(Instant now);
@@ -130,6 +133,9 @@ class Board {
   const std::vector<Entry>& partitions() const { return entries_; }
   // The participants of a preference that count, up to the number of replicas.
   Members preferred(const Partition& partition) const;
+  // Whether a restore may have rolled the holders back, and no comparison of versions would notice that. The partition
+  // then gets no order until an operator has written its holders (loss.h).
+  bool has_restored_holders(const Entry& entry) const;
   // Collects the input of decide().
   PartitionView view_of(const Entry& entry) const;
   // Hands the entries over, so that the caller can free them without blocking its loop. Must be the last call.
@@ -180,7 +186,9 @@ class Board {
   const Keys keys_;
   const Revision controller_;  // IdList::controller
   Definition definition_;
+  Revision definition_created_ = 0;
   Revision definition_modified_ = 0;
+  Revision restored_ = 0;
   bool definition_changed_ = true;  // since the last review
   ParticipantTable participants_;
   std::vector<Entry> entries_;

@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include <fmt/format.h>
+
 #include "recipes/placement/tracking.h"
 
 namespace witan::placement {
@@ -107,6 +109,26 @@ std::optional<client::TxnRequest> return_to_holder(const Board& board, const Key
   client::TxnRequest request = holders_replacement(board, keys, partition, next);
   request.compare.push_back(has_no_primary(board, keys, partition));
   return request;
+}
+
+// The epoch stays, because the operator vouches that no write is lost.
+Result<client::TxnRequest> confirmation_of_holders(const Board& board, const Keys& keys, PartitionId partition,
+                                                   const std::string& id) {
+  const Board::Entry& entry = board.partitions()[partition];
+  if (!board.has_restored_holders(entry)) {
+    return fail(Code::Refused, fmt::format("partition {} does not wait for a confirmation", partition));
+  }
+  Holders next = entry.holders.value_or(Holders());
+  if (!id.empty()) {
+    const MemberRef member = board.participants().find(id);
+    if (member == nullptr || member->live() == nullptr) {
+      return fail(Code::NotFound, fmt::format("the participant {} does not run: start it first", shortened(id)));
+    }
+    next.remove_all();
+    next.epoch = std::max<Epoch>(next.epoch, 1);
+    next.admit(member->as_holder());
+  }
+  return holders_replacement(board, keys, partition, next);
 }
 
 }  // namespace witan::placement

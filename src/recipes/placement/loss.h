@@ -34,4 +34,10 @@ std::optional<client::TxnRequest> skip_acceptance(const Board& board, const Keys
 std::optional<client::TxnRequest> return_to_holder(const Board& board, const Keys& keys, PartitionId partition,
                                                    const std::string& id);
 
+// Returns the transaction that ends the wait of a partition with Board::has_restored_holders(). The participant `id`
+// becomes the only holder; an empty `id` keeps the holders. Errors: Refused if the partition does not wait, NotFound if
+// the participant does not run, so that its storage is unknown.
+Result<client::TxnRequest> confirmation_of_holders(const Board& board, const Keys& keys, PartitionId partition,
+                                                   const std::string& id);
+
 }  // namespace witan::placement

@@ -53,6 +53,7 @@ void Reconciler::work() {
   if (ended_ || !follower_.is_current()) return;
   if (record_modified_ == 0) return end({});  // another controller may lead
   if (board_.definition_modified() == 0) return;
+  board_.set_restored(follower_.restored());
   const Instant now = api_.loop().now();
   for (client::Write& write : board_.review(now)) commit(std::move(write), {});
   const bool is_settled = board_.settle(kPartitionsOfSlice);

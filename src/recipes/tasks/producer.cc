@@ -75,7 +75,9 @@ void read_task(client::Api& api, const Keys& keys, const std::string& id, Durati
 Producer::Producer(client::Api& api, Keys keys, Duration timeout)
     : api_(api), keys_(std::move(keys)), timeout_(timeout), batcher_(api), reserve_batcher_(api),
       intake_(api, batcher_, keys_, timeout) {
+  // These writes only take work away, which an administrator must be able to do at a full quota and after a restore.
   reserve_batcher_.use_reserve();
+  reserve_batcher_.pass_hold();
 }
 
 void Producer::require_dependencies(Write& write, const std::vector<std::string>& after) const {

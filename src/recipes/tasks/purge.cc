@@ -15,6 +15,7 @@ Purge::Purge(client::Api& api, Keys keys, State state, Duration timeout, client:
     : api_(api), keys_(std::move(keys)), state_(state), timeout_(timeout), done_(std::move(done)), batcher_(api),
       timer_(api.loop()) {
   CHECK(state != State::Running);
+  batcher_.pass_hold();  // an administrator may delete restored tasks before they run
   read();
 }
 

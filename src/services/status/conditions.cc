@@ -133,7 +133,7 @@ constexpr Condition kConditions[] = {
      .sight = AnyMember,
      .rule = rules::alarm_corrupt,
      .sentence = "alarm CORRUPT of {name}",
-     .advice = "restore a backup with `witan restore FILE --end-sessions`; with a cluster file, see --restore-from",
+     .advice = "restore a backup with `witan restore FILE`; with a cluster file, see --restore-from",
      .alert = {"WitanAlarm"}},
     {.name = "writes_held",
      .weight = Outage,
@@ -190,7 +190,7 @@ constexpr Condition kConditions[] = {
      .rule = rules::quorum_lost,
      .sentence = "the voters that answer are no quorum",
      .advice = "start or reconnect {count} of these members: {names}. No data is lost then. Only if they are lost for "
-               "good, stop a remaining member and run `witan recover --data-dir DIR --end-sessions` on its data; with "
+               "good, stop a remaining member and run `witan recover --data-dir DIR` on its data; with "
                "a cluster file, see --recover of `witan serve` instead"},
     // The other critical alerts need a member that still reports.
     {.name = "no_endpoint",
@@ -519,8 +519,8 @@ constexpr Condition kConditions[] = {
      .advice = kReadTheLog,
      .alert = kMemberWarns},
     {.name = "root_password_reset",
-     .sentence = "{names} will set the password of root again at each start",
-     .advice = "remove --reset-root-password-file",
+     .sentence = "{names} has reset the password of root",
+     .advice = "remove --reset-root-password-file, and delete its file",
      .alert = kMemberWarns},
 
     // ---- Notes
@@ -532,8 +532,8 @@ constexpr Condition kConditions[] = {
     {.name = "may_found",
      .weight = Note,
      .rule = members_with<&MemberStatus::may_found>,
-     .sentence = "{names} may found a new cluster after a loss of the disks",
-     .advice = "add --may-found false (Helm: mayFound=false)"},
+     .sentence = "{names} may bootstrap an empty cluster after a loss of the disks",
+     .advice = "remove --may-found true (Helm: mayFound)"},
     {.name = "no_backup",
      .weight = Note,
      .sight = AnyMember,

@@ -22,9 +22,9 @@ class WitanAsEtcd(harness.EtcdServer):
 
 
 def import_into(server, snapshot, *flags):
-    """Returns the report."""
+    """Imports as for a planned move, and returns the report."""
     return json.loads(witan("import", "etcd", snapshot, "--json", "--data-dir", server.data_dir, "--name", server.name,
-                            "--initial-cluster", server.initial_cluster, *flags))
+                            "--initial-cluster", server.initial_cluster, "--end-sessions=false", *flags))
 
 
 def restore_into_etcd(server, snapshot):

@@ -222,12 +222,12 @@ def backups_are_missing(bed):
 @scenario("writes_held", "may_restore", "may_found")
 def backup_is_restored(bed):
     (old,) = bed.start(1)
-    new = bed.restore_elsewhere("--hold-writes 15s")
+    new = bed.restore_elsewhere("--hold-writes 15s --may-found true")
     old.kill()
     yield "writes_held", "may_restore", "may_found"
     assert re.search(r"ends in \d+ s", bed.found()["writes_held"]["advice"])
     yield "may_restore", "may_found"
-    new.restart("--may-found false")
+    new.restart()
 
 
 # ---- Other clusters

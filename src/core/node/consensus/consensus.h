@@ -115,6 +115,7 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
   void set_unreachable() { membership_.set_unreachable(); }
   void set_wanted(WantedNames names) { wanted_ = std::move(names); }
   size_t member_count() const { return driver_.raft().configuration().members.size(); }
+  bool has_removed_members() const { return !driver_.raft().configuration().removed.empty(); }
   // Adds the metrics of the writes that wait for this member and its followers.
   void measure(env::MetricPage& page) const;
 

@@ -23,6 +23,7 @@ void RecordPublisher::on_configuration() {
 
 void RecordPublisher::try_again() {
   if (!record_) return;
+  stay_spare();
   // Repeated often, because only one membership change runs at a time, and all members of a new cluster publish at
   // once.
   Duration pause = milliseconds(50);
@@ -41,6 +42,13 @@ void RecordPublisher::try_again() {
   }
   driver_.loop().cancel(timer_);
   timer_ = driver_.loop().call_at(driver_.loop().now() + pause, [this] { try_again(); });
+}
+
+void RecordPublisher::stay_spare() {
+  const raft::Configuration& configuration = driver_.raft().configuration();
+  if (record_->wishes.vote == MemberWishes::Vote::AsSpare || !is_spare(configuration, driver_.self())) return;
+  record_->wishes.vote = MemberWishes::Vote::AsSpare;
+  record_->wishes.replace_after_ms = record_of(*configuration.find(driver_.self())).wishes.replace_after_ms;
 }
 
 void RecordPublisher::send(bool address_recorded) {

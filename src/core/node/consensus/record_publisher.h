@@ -28,6 +28,8 @@ class RecordPublisher {
 
  private:
   void try_again();
+  // Takes the recorded role of a spare over, because a start without --spare must not make a further voter (core M12).
+  void stay_spare();
   void send(bool address_recorded);
   bool is_published() const;  // apart from the peer address
   // Requires is_published(). The start does not wait for the wishes, because a leader of an earlier release drops them.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -14,20 +15,10 @@
 #include "core/node/calls.h"
 #include "core/node/founding/origin.h"
 #include "foundation/base/check.h"
+#include "foundation/base/planted.h"
 
 namespace witan::node::founding {
 namespace {
-
-// Moves the files of one folder. A folder that does not exist has none.
-Result<> move_files(env::Disk& disk, const std::string& from, const std::string& to) {
-  const Result<std::vector<std::string>> names = disk.list(from);
-  if (!names) return names.error().code == Code::NotFound ? Result<>() : names.error();
-  TRY(disk.make_directory(to));
-  for (const std::string& name : *names)
-    TRY(disk.rename(fmt::format("{}/{}", from, name), fmt::format("{}/{}", to, name)));
-  TRY(disk.sync_directory(to));
-  return disk.sync_directory(from);
-}
 
 // Returns 0 if the backup has access control already. Its clients then need not wait for a change of the tables, which
 // the hold of writes may delay for minutes.
@@ -47,20 +38,17 @@ void Arrival::start(Function<void(Result<>)> done) {
 Result<> Arrival::begin() {
   env::Disk& disk = environment_.disk;
   lock_ = TRY(lock_directory(options_, disk));
-  if (plan_.read_backup) TRY(abandon_restore(options_, disk));  // this start repeats the restore
+  // An interrupted bootstrap or restore of this class has left its candidacy, and this start repeats it.
+  if (plan_.read_backup || has_candidacy(disk, options_.data_dir)) TRY(abandon_restore(options_, disk));
   TRY(check_unfinished_change(disk, options_.data_dir));
   former_ = TRY(read_identity(disk, options_.data_dir));
   if (former_ && !former_->removed && former_->cluster_id != plan_.abandoned_cluster) {
-    if (plan_.read_backup) {
-      log_.warn(
-          "--restore-from has no effect, because {} has data. Remove the flag, or to restore, stop all members and "
-          "move their data directories away",
-          options_.data_dir);
-    }
-    return {};
+    return check_one_time_settings(*former_);
   }
 
   BootstrapState known = TRY(recall());
+  // An empty state costs nothing, so the first report can already have the text of its plan.
+  if (!plan_.read_backup && known.own.founders.empty()) known.own.token = TRY(load_first_state());
   Search::Parts parts{
       environment_.loop, messenger_, disk, options_.data_dir, log_, environment_.names, environment_.seed, [this] {
         return load_first_state();
@@ -82,6 +70,23 @@ Result<> Arrival::begin() {
   return listening;
 }
 
+// A setting that has done its work may stay in a unit file, so the lineage decides. The lineage has the settings of a
+// restore and not the contents of the backup, because a later backup may have replaced the file.
+Result<> Arrival::check_one_time_settings(const Identity& member) const {
+  const Lineage& lineage = member.lineage;
+  if (plan_.read_backup && !lineage.may_come_from(restore_source())) {
+    return fail(Code::Exists,
+                fmt::format("{} has data that does not come from --restore-from {}. To restore, stop all members and "
+                            "move their data directories away. To serve the present data, remove --restore-from",
+                            options_.data_dir, plan_.restore_from));
+  }
+  if (plan_.abandoned_cluster == 0 || std::ranges::contains(lineage.recovered_from, plan_.abandoned_cluster)) return {};
+  return fail(Code::Invalid,
+              fmt::format("--recover names the cluster {:x}, but {} belongs to the cluster {:x}: correct "
+                          "the id, or remove --recover",
+                          plan_.abandoned_cluster, options_.data_dir, member.cluster_id));
+}
+
 Result<BootstrapState> Arrival::recall() const {
   Rng rng = Rng(environment_.seed).fork("candidacy");
   const Candidacy candidacy = TRY(open_candidacy(environment_.disk, options_.data_dir, {.name = options_.name}, rng));
@@ -90,7 +95,7 @@ Result<BootstrapState> Arrival::recall() const {
                        .has_cluster_file = true,
                        .named_founders = plan_.named_founders,
                        .abandoned_cluster = plan_.abandoned_cluster,
-                       .restore_source = former_ ? 0 : restore_source(),
+                       .restore_source = restore_source(),
                        .seed_addresses = options_.seeds};
   known.own.self.address = TRY(env::parse_address(options_.peer_url)).text();
   known.seeds.insert(known.own.self.address);
@@ -98,7 +103,14 @@ Result<BootstrapState> Arrival::recall() const {
   if (!is_founder)
     log_.info("{} only joins, because the founders are {}", options_.name, fmt::join(plan_.named_founders, ", "));
   const bool cluster_has_existed = former_ || plan_.abandoned_cluster != 0;
-  if (is_founder && !cluster_has_existed) known.own.expect = plan_.founders;
+  const bool is_too_late = !plan_.read_backup && bootstrap_ == Bootstrap::Late && !plan_.may_bootstrap_late &&
+                           !planted(Bug::LateBootstrapAllowed);
+  if (is_founder && !cluster_has_existed && !is_too_late) known.own.expect = plan_.founders;
+  if (!cluster_has_existed && !plan_.read_backup && known.own.expect == 0) {
+    known.advice =
+        "If all members have lost their data, start the founders with --restore-from BACKUP. To begin with "
+        "an empty cluster after the first day of the cluster file, start them with --may-found true";
+  }
   if (plan_.read_backup && known.own.expect == 0 && !cluster_has_existed) {
     log_.warn(
         "this server is no founder, and waits for others to restore the {}cluster: to change that, name it in "
@@ -113,11 +125,21 @@ Result<BootstrapState> Arrival::recall() const {
 }
 
 Result<std::string> Arrival::load_first_state() {
-  if (!plan_.read_backup) return plan_.file_id;
-  backup_ = TRY(plan_.read_backup());
-  return fmt::format("{}, restoring backup {:x} at revision {}+{} with a hold of {} ms", plan_.file_id,
-                     make_cluster_id({}, backup_->checksum), backup_->store->revision(), backup_->revision_bump,
-                     backup_->plan.hold_ms);
+  const Backup& state = first_state_.emplace(TRY(plan_.read_backup ? plan_.read_backup() : empty_state()));
+  const std::string source = plan_.read_backup
+                                 ? fmt::format("restoring backup {:x}", make_cluster_id({}, state.checksum))
+                                 : fmt::format("empty at feature level {}", state.store->level());
+  return fmt::format("{}, {} at revision {}+{} with a hold of {} ms", plan_.file_id, source, state.store->revision(),
+                     state.revision_bump, state.plan.hold_ms);
+}
+
+// The state has its feature level from the start, so that the jump of the revision needs no member but a quorum.
+Result<Backup> Arrival::empty_state() const {
+  Backup state{.store = std::make_unique<store::Store>(), .checksum = "an empty state"};
+  const Blob mark = store::encode_mark(options_.max_feature_level);
+  state.store->apply(1, TRY(store::decode(mark.view())), false);
+  state.follow(TRY(plan_bootstrap(*state.store, plan_.history, bootstrap_)));
+  return state;
 }
 
 // The founders take the promised list as it is, so that their first entries are equal. A founder that has moved since
@@ -131,18 +153,14 @@ Result<> Arrival::found() {
   Options founder = options_;
   founder.peer_url = "http://" + self->address;
   founder.initial_cluster = first_members(founders);
-  const Origin origin{plan_.file_id, backup_ ? access_revision_of(*backup_->store) : 0};
+  CHECK(first_state_.has_value(), "the search loads the first state before it makes a promise");
+  const Origin origin{plan_.file_id, access_revision_of(*first_state_->store)};
   founder.token = plan_.is_adopted ? adopted_token_of(plan_.file_id, founders) : token_of(origin, founders);
   const WallTime now = environment_.loop.wall();
-  if (!backup_) {
-    Identity identity = TRY(make_initial_identity(founder, self->directory_uuid));
-    identity.lineage.begun = now;
-    return initialize_directory(founder, context_, identity);
-  }
-  backup_->lineage = {.begun = now, .restored = now, .source = restore_source()};
-  if (backup_->cluster != 0) backup_->lineage.recovered_from = {backup_->cluster};
-  lock_.reset();  // the restore takes the lock itself
-  TRY(create_member_from_backup(founder, context_, std::move(*backup_)));
+  first_state_->lineage = {.begun = now, .restored = plan_.read_backup ? now : WallTime(), .source = restore_source()};
+  if (first_state_->cluster != 0) first_state_->lineage.recovered_from = {first_state_->cluster};
+  lock_.reset();  // the next call takes the lock itself
+  TRY(create_member_from_backup(founder, context_, std::move(*first_state_)));
   return {};
 }
 
@@ -150,12 +168,6 @@ uint64_t Arrival::restore_source() const { return plan_.read_backup ? make_clust
 
 Result<> Arrival::join(const Verdict& verdict) {
   const Admitted admitted = TRY(decode_admitted(verdict.admission));
-  if (plan_.read_backup) {
-    log_.warn(
-        "--restore-from has no effect, because this server joins a running cluster. If this is a drill, run "
-        "`witan member remove {}` before you stop the server",
-        admitted.id);
-  }
   log_.info("joining cluster {:x} as the new member {} ({})", admitted.cluster.cluster_id, options_.name, admitted.id);
   if (std::ranges::count(admitted.cluster.members, options_.name, &MemberInfo::name) > 1) {
     log_.info("this member gets the vote of the old member of its name, but stays a learner while that member answers");
@@ -176,14 +188,12 @@ Result<> Arrival::join(const Verdict& verdict) {
 Result<> Arrival::set_old_data_aside() {
   CHECK(former_->removed || former_->cluster_id == plan_.abandoned_cluster, "all other data stays in use");
   env::Disk& disk = environment_.disk;
-  Options aside;
-  aside.data_dir = fmt::format("{}/former-{}", options_.data_dir, former_->member);
-  TRY(disk.make_directory(aside.data_dir));
-  TRY(write_identity(disk, aside.data_dir, *former_));
-  TRY(move_files(disk, log_directory(options_), log_directory(aside)));
-  TRY(move_files(disk, snapshot_directory(options_), snapshot_directory(aside)));
+  const std::string folder = fmt::format("{}/former-{}", options_.data_dir, former_->member);
+  TRY(disk.make_directory(folder));
+  TRY(write_identity(disk, folder, *former_));
+  TRY(set_data_aside(options_, disk, folder));
   TRY(disk.remove(options_.data_dir + "/identity"));
-  log_.warn("the old data of this server is in {}: delete that folder when you no longer need it", aside.data_dir);
+  log_.warn("the old data of this server is in {}: delete that folder when you no longer need it", folder);
   return disk.sync_directory(options_.data_dir);
 }
 

@@ -2,11 +2,13 @@
 //
 // The content of the directory decides:
 // * A member: the server runs as that member.
-// * Nothing: the server joins if a member answers, and else founds the cluster with the other founders.
+// * Nothing: the server joins if a member answers. Otherwise it restores a backup with the other founders, or, on the
+//   first day of the cluster file, bootstraps an empty cluster with them.
 // * A removed member, or a member of the cluster that a recovery has replaced: the server joins as a new member when
 //   the cluster allows that, and sets the old data aside.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -22,6 +24,9 @@
 
 namespace witan::node::founding {
 
+// For this time after `witan init`, empty servers assume that their cluster has never existed (core M15).
+inline constexpr Duration kFirstDay = std::chrono::days(1);
+
 struct ArrivalPlan {
   std::string file_id;
   size_t founders = 0;                     // 0: this server only joins
@@ -29,7 +34,10 @@ struct ArrivalPlan {
   uint64_t abandoned_cluster = 0;
   std::function<Result<Backup>()> read_backup{};  // the first state of a new cluster; null: an empty one
   bool is_adopted = false;     // the file is of `witan init --adopt`, so a founding does not switch access control on
-  std::string restore_from{};  // the setting that names the source of `read_backup`
+  std::string restore_from{};  // the settings that name the source of `read_backup`
+  WallTime file_created{};     // 0: the file does not say, so its first day is over
+  bool may_bootstrap_late = false;
+  HistoryOptions history{};  // of a bootstrap
 };
 
 // Holds the lock of the directory and the peer port, so destroy it before Node::open().
@@ -47,9 +55,12 @@ class Arrival {
  private:
   // Starts the search, unless the directory is usable as it is.
   Result<> begin();
+  // Refuses to serve the directory's data if the operator has asked for a restore or recovery that has not happened.
+  Result<> check_one_time_settings(const Identity& member) const;
   Result<BootstrapState> recall() const;
-  // Reads the backup, if there is one. Returns the text on which the founders must agree.
+  // Reads the backup, or makes the empty state. Returns the text on which the founders must agree.
   Result<std::string> load_first_state();
+  Result<Backup> empty_state() const;
   Result<> found();
   Result<> join(const Verdict& verdict);
   // As Lineage::source.
@@ -62,10 +73,13 @@ class Arrival {
   const Environment environment_;
   const DiskContext context_{environment_.disk, environment_.log, environment_.seed};
   const Logger log_{environment_.log, "founding"};
+  const Bootstrap bootstrap_ = environment_.loop.wall().ms - plan_.file_created.ms < kFirstDay / milliseconds(1)
+                                   ? Bootstrap::OnFirstDay
+                                   : Bootstrap::Late;
   Function<void(Result<>)> done_;
   std::unique_ptr<env::DirectoryLock> lock_;
   std::optional<Identity> former_;  // the member whose data is in the directory
-  std::optional<Backup> backup_;
+  std::optional<Backup> first_state_;
   PeerMessenger messenger_{environment_, options_.wishes.replace_after_ms};
   std::optional<Search> search_;
   Guard guard_;

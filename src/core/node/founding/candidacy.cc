@@ -42,6 +42,10 @@ Result<Candidacy> open_candidacy(env::Disk& disk, const std::string& directory, 
   return fresh;
 }
 
+bool has_candidacy(env::Disk& disk, const std::string& directory) {
+  return disk.open(candidacy_path(directory), env::OpenMode::Read).has_value();
+}
+
 Result<> store_candidacy(env::Disk& disk, const std::string& directory, const Candidacy& candidacy) {
   wire::JsonWriter out;
   out.open('{').field("address", candidacy.self.address).field("name", candidacy.self.name);

@@ -24,6 +24,7 @@ struct Candidacy {
 // Returns the stored candidacy if it has the name and address of `self`, or else stores a new one with a new UUID.
 // The address of a server with a cluster file is empty, because that server may move. Errors: Io.
 Result<Candidacy> open_candidacy(env::Disk& disk, const std::string& directory, Founder self, Rng& rng);
+bool has_candidacy(env::Disk& disk, const std::string& directory);
 // Both changes are durable when the function returns.
 Result<> store_candidacy(env::Disk& disk, const std::string& directory, const Candidacy& candidacy);
 Result<> erase_candidacy(env::Disk& disk, const std::string& directory);

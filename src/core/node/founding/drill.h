@@ -1,7 +1,7 @@
-// Tells the rehearsal of a restore from a new server that still has the setting --restore-from (core M21). No I/O.
+// Tells a restore that is still to come from a new server that still has the setting --restore-from (core M21). No I/O.
 //
 // Both are empty, have the cluster file, and find a running cluster. A drill may even have the names of the members. So
-// only what the operator has done outside of the server counts: an entry in the seeds, or `witan member add`.
+// only the origin of that cluster counts: a server that joined any other cluster would ignore the restore.
 #pragma once
 
 #include <string>

@@ -16,11 +16,13 @@ struct Lineage {
   // The `source` of a cluster that an earlier release has restored, and that therefore may come from any source.
   static constexpr uint64_t kUnknownSource = 1;
 
+  bool may_come_from(uint64_t wanted) const { return source == wanted || source == kUnknownSource; }
+
   WallTime begun{};  // the founding, restore or recovery; 0: not recorded, because an earlier release made the cluster
   // The last restore in the cluster's past; 0: none. restored <= begun. A backup may not name its cluster, or may
   // be older than the cluster that was lost. So a restore also replaces all clusters that began before this time.
   WallTime restored{};
-  uint64_t source = 0;                     // a hash of the setting --restore-from at that restore
+  uint64_t source = 0;                     // a hash of --restore-from and its moment at that restore
   std::vector<uint64_t> recovered_from{};  // the cluster of the backup, then those that recoveries have replaced
 
   friend bool operator==(const Lineage&, const Lineage&) = default;

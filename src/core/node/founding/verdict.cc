@@ -99,8 +99,10 @@ std::string obstacle_to_founding(const BootstrapState& known, const Round& round
       seed_count -= known.seeds.count(address);  // a second name of this server
     } else if (report->expect != 0 && (report->expect != own.expect || report->token != own.token)) {
       if (known.has_cluster_file && report->expect == own.expect) {
-        return fmt::format("{} begins with {}, and this server with {}: check --restore-from, and make them equal",
-                           address, json_string(report->token), json_string(own.token));
+        return fmt::format(
+            "{} begins with {}, and this server with {}: give both the same release, and the same settings for "
+            "--restore-from and --may-found",
+            address, json_string(report->token), json_string(own.token));
       }
       return fmt::format("{} expects {} servers with the token {}, and this server {} with {}: make them equal",
                          address, report->expect, json_string(report->token), own.expect, json_string(own.token));
@@ -298,7 +300,8 @@ Verdict judge(const BootstrapState& known, const Round& round) {
   }
   if (std::optional<Verdict> verdict = judge_members(known, round)) return std::move(*verdict);
   if (known.own.expect == 0) {
-    return wait_because("no member of a cluster answers; " + state_of_seeds(known, round));
+    const std::string advice = known.advice.empty() ? "" : ". " + known.advice;
+    return wait_because("no member of a cluster answers; " + state_of_seeds(known, round) + advice);
   }
   if (std::string reason = obstacle_to_founding(known, round); !reason.empty()) return wait_because(std::move(reason));
   if (known.has_cluster_file) return judge_with_cluster_file(known, round);

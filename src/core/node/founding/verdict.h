@@ -38,8 +38,9 @@ struct BootstrapState {
   bool has_cluster_file = false;
   std::set<std::string> named_founders{};  // empty: any `own.expect` servers
   uint64_t abandoned_cluster = 0;          // was replaced by a recovery, so its members do not count; 0: none
-  uint64_t restore_source = 0;             // of an empty server, as in Lineage; 0: no --restore-from
+  uint64_t restore_source = 0;             // as in Lineage; 0: no --restore-from
   std::set<std::string> seed_addresses{};  // the seeds of the cluster file, and their addresses in this round
+  std::string advice{};                    // for a server that may only join, and finds no cluster
 };
 
 struct Verdict {

@@ -20,7 +20,7 @@ void RestoreSteps::leader_known(const store::Store& store) {
   if (first_leader_) return;
   first_leader_ = loop_.now();
   if (const std::optional<Duration> left = hold_left(store)) {
-    logger_.info("the restore ends all leases and sessions: writes are held for up to {} s",
+    logger_.info("writes are held for up to {} s, until the leases and sessions of the old cluster have ended",
                  std::chrono::ceil<std::chrono::seconds>(*left).count());
   }
 }

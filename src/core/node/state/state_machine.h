@@ -142,6 +142,7 @@ class StateMachine final : public StatePort, public RequestPort {
     view.feature_level = store_->level();
     view.holds_writes = store_->restore().plan.holds_writes();
     view.skipped = store_->restore().skipped;
+    view.restored = store_->restore().restored;
     return view;
   }
   Status status() const;

@@ -11,6 +11,11 @@ AccessSetup::AccessSetup(env::Loop& loop, node::Client& client, const AccessOpti
       retry_(loop), busy_(wishes_.root_password.has_value()) {
   client_.listen(*this);
   client_.wake_for({});
+  if (wishes_.has_used_root_password) {
+    reset_.raise(
+        "--reset-root-password-file has no effect, because an earlier start has used it: remove that flag. "
+        "For another reset, first start once without the flag");
+  }
   if (!wishes_.root_password) return;
   access_.hash_password("", *wishes_.root_password, [this](const Result<std::string>& hash) {
     root_hash_ = hash.value();
@@ -89,6 +94,7 @@ void AccessSetup::on_changed(const Result<>& changed) {
     access_.audit(
         {.api = "server", .operation = "ResetRootPassword", .subject = auth::kMemberSubject, .target = auth::kRoot});
     wishes_.root_password.reset();
+    if (wishes_.on_root_password_set) wishes_.on_root_password_set();
   } else {
     wishes_ = {.enable = wishes_.enable};
     is_first_ = false;

@@ -25,8 +25,13 @@ struct AccessWishes {
   // function that runs once, when this member has applied the change that first switched access control on.
   uint32_t founding_revision = 0;
   std::function<void()> on_secured{};
+  std::function<void()> on_root_password_set{};
+  bool has_used_root_password = false;  // the setting is still there, but an earlier start has stored the password
 
-  bool any() const { return enable || default_allow || !management_secret.empty() || root_password || on_secured; }
+  bool any() const {
+    return enable || default_allow || !management_secret.empty() || root_password || has_used_root_password ||
+           on_secured;
+  }
 };
 
 // A front end without a port. It tries again each second until a change is made.

@@ -136,6 +136,7 @@ Result<ClusterFile> new_cluster_file(const Arguments& arguments) {
     return file;
   }
   TRY(check_peer_port(file.seeds.front()));
+  file.created = {os::wall_time().ms / 1000 * 1000};
   file.founders = static_cast<size_t>(
       arguments.number("--members", file.named_founders.empty() ? 3 : std::ssize(file.named_founders)));
   if (file.seeds.size() <= file.founders || !file.named_founders.empty()) return file;
@@ -162,7 +163,7 @@ Result<SetupReport> init_cluster(const os::Contexts& contexts, const Arguments& 
     return report;
   }
   report->text = fmt::format(
-      "{}{}next: copy the file to {}, and run `witan serve --cluster {}` there\n", written, report->text,
+      "{}{}next: copy the file to {}, and run `witan serve --cluster {}` there within a day\n", written, report->text,
       file.founders == 1 ? "the founder" : fmt::format("each of the {} founders", file.founders), shell_word(path));
   return report;
 }

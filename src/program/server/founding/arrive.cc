@@ -22,21 +22,37 @@ size_t number_of_founders(const config::ClusterConfig& cluster) {
   return file.seeds.size() > 1 ? file.seeds.size() : 0;
 }
 
+// Another moment or history of the same archive is another restore.
+std::string source_of_restore(const config::ClusterConfig& cluster) {
+  std::string source = cluster.restore_from;
+  if (!cluster.restore_to.empty()) source += " --restore-to " + cluster.restore_to;
+  if (!cluster.restore_history.empty()) source += " --restore-history " + cluster.restore_history;
+  return source;
+}
+
 node::founding::ArrivalPlan plan_of_arrival(const config::Config& config) {
   const config::ClusterConfig& cluster = config.cluster;
   // A spare that has replaced a voter still has the setting --spare.
   const bool only_joins = (config.spare || config.join_existing) && !cluster.restore_founders.contains(config.name);
   return {.file_id = cluster.file->id,
-          .founders = cluster.may_found && !only_joins ? number_of_founders(cluster) : 0,
+          .founders = cluster.may_found != false && !only_joins ? number_of_founders(cluster) : 0,
           .named_founders = cluster.restore_founders.empty() ? cluster.file->named_founders : cluster.restore_founders,
           .abandoned_cluster = cluster.abandoned_cluster,
           .is_adopted = cluster.file->founders == 0,
-          .restore_from = cluster.restore_from};
+          .restore_from = source_of_restore(cluster),
+          .file_created = cluster.file->created,
+          .may_bootstrap_late = cluster.may_found == true,
+          .history = history_options(cluster)};
 }
 
 }  // namespace
 
-bool founds_when_empty(const config::Config& config) {
+node::HistoryOptions history_options(const config::ClusterConfig& cluster) {
+  return {
+      .end_sessions = cluster.end_sessions, .hold_writes = cluster.hold_writes, .revision_bump = cluster.revision_bump};
+}
+
+bool is_founder(const config::Config& config) {
   const node::founding::ArrivalPlan plan = plan_of_arrival(config);
   return plan.founders != 0 && (plan.named_founders.empty() || plan.named_founders.contains(config.name));
 }

@@ -8,8 +8,10 @@
 
 namespace witan::server::founding {
 
-// Whether the settings let an empty server found or restore a cluster. Requires a cluster file.
-bool founds_when_empty(const config::Config& config);
+node::HistoryOptions history_options(const config::ClusterConfig& cluster);
+
+// Whether this server would take part in a bootstrap or restore after the loss of its disk. Requires a cluster file.
+bool is_founder(const config::Config& config);
 
 // Runs node::founding::Arrival on the loop, and meanwhile answers probes: /livez passes, and all others fail with the
 // reason of the wait. `parts.clients` is the network of the probes. Returns false if a signal has ended the wait.

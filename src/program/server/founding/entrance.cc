@@ -183,15 +183,16 @@ Result<> Entrance::check_first_start(const node::Options& options) {
   return result;
 }
 
-// After changes of the membership the setting is only outdated. But lone members that each list the others are separate
-// clusters, and each of them grants the same lock.
-void Entrance::warn_of_ignored_members(const node::Node& node) const {
+// Lone members that each list the others are separate clusters, and each of them grants the same lock. After a removal
+// or a recovery, the list is only outdated.
+Result<> Entrance::check_listed_members(const node::Node& node) const {
   const bool lists_others = config_.initial_cluster.size() > 1 || !config_.join.empty();
-  if (!lists_others || !node.is_alone()) return;
-  log_.warn(
-      "the members in {} are ignored, because {} already has a cluster of only this member: add the others with "
-      "`witan member add`, or empty the directory if this member should belong to their cluster",
-      config_.join.empty() ? "--initial-cluster" : "--join", config_.data_dir);
+  if (!lists_others || !node.was_always_alone()) return {};
+  return fail(Code::Invalid,
+              fmt::format("{0} belongs to a cluster of only this member, but {1} other members. If this member should "
+                          "belong to their cluster, move {0} away. To keep its data, start it without the others in "
+                          "its settings, and add them with `witan member add`",
+                          config_.data_dir, config_.join.empty() ? "the initial cluster lists" : "--join names"));
 }
 
 Result<node::Options> Entrance::settle(node::Options options) {
@@ -214,10 +215,7 @@ Result<node::Options> Entrance::settle(node::Options options) {
 }
 
 Result<> Entrance::check(const node::Node& node) const {
-  if (!config_.founding) {
-    warn_of_ignored_members(node);
-    return {};
-  }
+  if (!config_.founding) return check_listed_members(node);
   const size_t expect = config_.founding->expect;
   if (expect == 1 && seeds().size() == 1 && !node.is_alone()) {
     log_.warn("this server founds a second cluster if it loses its disk: replace -bootstrap by -retry-join");

@@ -49,7 +49,7 @@ class Entrance {
   Result<std::optional<node::founding::Verdict>> search(node::founding::BootstrapState known);
   // Refuses an empty directory if the members of the initial cluster know this member with another one.
   Result<> check_first_start(const node::Options& options);
-  void warn_of_ignored_members(const node::Node& node) const;
+  Result<> check_listed_members(const node::Node& node) const;
 
   const config::Config& config_;
   const Parts parts_;

@@ -58,7 +58,7 @@ struct UnsupportedFlag {
 };
 constexpr std::string_view kNameMembers = "name the members in --initial-cluster";
 constexpr UnsupportedFlag kUnsupportedFlags[] = {
-    {"force-new-cluster", "false", "run `witan recover --data-dir DIR --end-sessions` on the stopped member"},
+    {"force-new-cluster", "false", "run `witan recover --data-dir DIR` on the stopped member"},
     {"discovery=", "", kNameMembers},
     {"discovery-endpoints=", "", kNameMembers},
     {"discovery-srv=", "", kNameMembers},

@@ -24,6 +24,7 @@ int admit_holder(const Client& client, const ClientCommand& command, const Argum
 int remove_holder(const Client& client, const ClientCommand& command, const Arguments& arguments);
 
 // These subcommands have their arguments in their own files.
+Subcommand placement_confirm_holders_command();
 Subcommand placement_versions_command();
 Subcommand placement_weights_command();
 

@@ -322,6 +322,7 @@ CommandFamily placement_commands() {
                       std::move(plan), placement_set_command(), placement_drain_command(), std::move(enable),
                       std::move(reset), std::move(remove), std::move(controller)}};
   for (Subcommand& each : placement_holder_commands()) family.subcommands.push_back(std::move(each));
+  family.subcommands.push_back(placement_confirm_holders_command());
   family.subcommands.push_back(placement_versions_command());
   family.subcommands.push_back(placement_weights_command());
   return family;

@@ -46,6 +46,12 @@ std::string stop_remedy(const placement::Board& board, placement::PartitionId pa
 // Returns the empty text for a partition that does not wait.
 std::string waiting_text(const placement::Board& board, placement::PartitionId partition,
                          const placement::PartitionView& view) {
+  if (board.has_restored_holders(board.partitions()[partition])) {
+    return fmt::format(
+        "a restore may have rolled the record of its holders back: find the newest data, and run `witan "
+        "placement confirm-holders {}`",
+        shell_word(board.keys().name()));
+  }
   const std::optional<placement::Holders>& holders = view.holders;
   const std::string& obstacle = view.comparison.obstacle;
   if (view.comparison.state == placement::Comparison::State::Stopped) {

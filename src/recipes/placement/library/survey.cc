@@ -69,12 +69,13 @@ Result<client::TxnResponse> run_placement_txn(Engine& engine, const client::TxnR
 }
 
 Result<StoredDefinition> read_definition(Engine& engine, const placement::Keys& keys) {
-  const client::RangeResponse response = TRY(read_range(engine, {.key = keys.definition()}));
+  const client::RangeResponse response = TRY(read_range(engine, {.key = keys.definition(), .with_restored = true}));
   if (response.kvs.empty()) return placement::no_such_placement(keys);
   const client::KeyValue& kv = response.kvs.front();
   Result<placement::Definition> definition = placement::decode<placement::Definition>(kv.value);
   if (!definition) return placement::unreadable_definition(keys, definition.error());
-  return StoredDefinition{*std::move(definition), kv.create_revision, kv.mod_revision, response.header.revision};
+  return StoredDefinition{*std::move(definition), kv.create_revision, kv.mod_revision, response.header.revision,
+                          response.restored};
 }
 
 Result<placement::Definition> next_definition(const placement::Definition& present, const PlacementSettings& next) {
@@ -92,7 +93,9 @@ Result<placement::Definition> next_definition(const placement::Definition& prese
 // ---- Reading ------------------------------------------------------------------------------------
 
 PlacementSurvey::PlacementSurvey(placement::Keys keys, StoredDefinition stored)
-    : keys_(std::move(keys)), stored_(std::move(stored)), board_(keys_, stored_.definition) {}
+    : keys_(std::move(keys)), stored_(std::move(stored)), board_(keys_, stored_.definition) {
+  board_.set_restored(stored_.restored);
+}
 
 Result<std::unique_ptr<PlacementSurvey>> PlacementSurvey::take(const std::shared_ptr<Engine>& engine,
                                                                const placement::Keys& keys) {

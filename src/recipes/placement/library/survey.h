@@ -24,7 +24,8 @@ struct StoredDefinition {
   placement::Definition definition;
   client::Revision created = 0;
   client::Revision modified = 0;
-  client::Revision read_at = 0;  // the revision of the store at the read
+  client::Revision read_at = 0;   // the revision of the store at the read
+  client::Revision restored = 0;  // as in client::RangeResponse
 };
 
 // Runs the transaction on the engine's loop, and blocks until the response arrives.

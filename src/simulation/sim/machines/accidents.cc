@@ -144,6 +144,7 @@ void return_old_majority(Site& site) {
   site.run_for(milliseconds(site.rng.between(1000, 8000)));
   std::erase_if(site.acknowledged, [&](const std::string& key) { return !survivor.has(key); });
   site.cluster = survivor.recover();
+  site.begin_history(node::kShortestDefaultHold);
   survivor.start();
   site.run_for(seconds(3));
 

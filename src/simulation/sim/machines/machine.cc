@@ -84,7 +84,11 @@ void Machine::start() {
   disk_.power_on();
   process_ = processes_.emplace_back(std::make_unique<Process>(*this, context_)).get();
   process_->loop.post([this] {
-    node::founding::ArrivalPlan plan{"file", 3, {"m1", "m2", "m3"}};
+    node::founding::ArrivalPlan plan{.file_id = "file",
+                                     .founders = 3,
+                                     .named_founders = {"m1", "m2", "m3"},
+                                     .file_created = file_created_,
+                                     .may_bootstrap_late = may_bootstrap_late_};
     if (restores_) plan.read_backup = [] { return node::Backup{std::make_unique<store::Store>(), "checksum"}; };
     process_->arrival.emplace(process_->options, std::move(plan), process_->environment);
     process_->arrival->start([this](const Result<>& arrived) {
@@ -169,7 +173,10 @@ uint64_t Machine::recover() {
   kill();
   const node::DiskContext context{disk_, context_.log, rng_.next(), clock_.wall()};
   node::Survivor survivor = node::read_survivor("data", context).value();
-  return node::create_cluster_from_survivor("data", context, std::move(survivor), 0).value().cluster_id;
+  const node::HistoryPlan plan = node::plan_new_history(*survivor.store, {}).value();
+  return node::create_cluster_from_survivor("data", context, std::move(survivor), plan.revision_bump, plan.steps)
+      .value()
+      .cluster_id;
 }
 
 void Machine::set_wanted(const std::set<std::string>& names) {
@@ -177,11 +184,12 @@ void Machine::set_wanted(const std::set<std::string>& names) {
   if (id() != kNoMember) process_->node->set_wanted(names);
 }
 
-void Machine::write(const std::string& key, Function<void(uint64_t)> acknowledged) {
+void Machine::write(const std::string& key, Function<void(uint64_t, store::Revision)> acknowledged) {
   if (id() == kNoMember) return;
   auto done = [cluster = process_->node->cluster_id(),
                acknowledged = std::move(acknowledged)](const node::Outcome& outcome) mutable {
-    if (std::holds_alternative<node::Done>(outcome)) acknowledged(cluster);
+    const auto* const applied = std::get_if<node::Done>(&outcome);
+    if (applied != nullptr && !applied->reply.failure) acknowledged(cluster, applied->reply.revision);
   };
   process_->loop.post([this, key, done = std::move(done)]() mutable {
     process_->client->propose(node::Caller::of(std::string(auth::kMemberSubject)), store::Put{.key = key, .value = key},

@@ -34,13 +34,18 @@ class Machine final : private node::Observer {
   void copy_disk_of(const Machine& original);
   // All later starts have the setting --restore-from.
   void set_restores() { restores_ = true; }
+  // For all later starts, the cluster file is older than a day.
+  void age_cluster_file() { file_created_.ms -= 2 * node::founding::kFirstDay / milliseconds(1); }
+  // Sets --may-found true for all later starts, or removes the setting.
+  void allow_late_bootstrap(bool allows) { may_bootstrap_late_ = allows; }
   // Ends the process, and makes the member a new cluster, as --recover does. Returns the id of that cluster.
   uint64_t recover();
   // Sets the answer that this machine gets for the seed, until the next call.
   void set_dns(std::vector<std::string> hosts) { dns_ = std::move(hosts); }
   void set_wanted(const std::set<std::string>& names);
-  // If a member runs here, writes `key`, and calls `acknowledged` with the id of the cluster after a success.
-  void write(const std::string& key, Function<void(uint64_t)> acknowledged);
+  // If a member runs here, writes `key`, and calls `acknowledged` after a success, with the id of the cluster and the
+  // revision of the write.
+  void write(const std::string& key, Function<void(uint64_t, store::Revision)> acknowledged);
 
   const std::string& name() const { return name_; }
   MachineId address() const { return address_; }
@@ -87,6 +92,8 @@ class Machine final : private node::Observer {
   raft::Configuration members_;
   std::string failure_;
   std::string obstacle_;
+  WallTime file_created_ = clock_.wall();
+  bool may_bootstrap_late_ = false;
   bool restores_ = false;
   bool has_served_ = false;
 };

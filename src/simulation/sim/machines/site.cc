@@ -85,12 +85,22 @@ void Site::write() {
   const std::string key = fmt::format("key {}", ++writes_);
   Machine& machine = machines[rng.below(kMachines)];
   if (&machine == shunned) return;
-  machine.write(key, [this, key](uint64_t writer) {
+  machine.write(key, [this, key](uint64_t writer, store::Revision revision) {
     if (acknowledged.empty()) cluster = writer;
     if (writer != cluster)
       violate("one-cluster", fmt::format("the clusters {:x} and {:x} have both accepted writes", cluster, writer));
+    if (revision <= highest_former_)
+      violate("tokens", fmt::format("a new history has issued the revision {} after {}", revision, highest_former_));
+    if (scheduler.now() < held_until_)
+      violate("hold", "a new history has accepted a write while old locks may be held");
+    highest_revision_ = std::max(highest_revision_, revision);
     acknowledged.push_back(key);
   });
+}
+
+void Site::begin_history(Duration hold) {
+  highest_former_ = highest_revision_;
+  held_until_ = scheduler.now() + hold;
 }
 
 // ---- Faults that lose no disk

@@ -1,5 +1,5 @@
 // Site: the machines of one cluster with their network, supervisor, DNS and clients. The episodes of a World act on a
-// site, which checks the rules one-cluster, kept and repaired (world.h).
+// site, which checks the rules one-cluster, kept, tokens, hold and repaired (world.h).
 #pragma once
 
 #include <cstdint>
@@ -39,6 +39,10 @@ class Site {
   // Waits for the verdict on the cluster of `asked`, as the wanted machines give it.
   void expect(Machine& asked, const Expectation& expected);
 
+  // The present cluster has lost writes, and another one takes its place. Its revisions must be higher, and it must
+  // accept no write for the time `hold`.
+  void begin_history(Duration hold);
+
   // Faults that lose no disk.
   void move(Machine& machine);
   void partition();
@@ -55,7 +59,8 @@ class Site {
   const Machine* shunned = nullptr;    // gets no writes
   const Machine* sole_seed = nullptr;  // DNS has only this machine
   std::vector<std::string> acknowledged;
-  uint64_t cluster = 0;  // that may acknowledge writes; at first, that of the first write
+  uint64_t cluster = 0;      // that may acknowledge writes; at first, that of the first write
+  bool is_first_day = true;  // of the cluster file
   Verdict verdict;
 
  private:
@@ -68,6 +73,9 @@ class Site {
 
   std::deque<Machine> strangers_;
   uint64_t writes_ = 0;
+  store::Revision highest_revision_;  // of all acknowledged writes
+  store::Revision highest_former_;    // of those in earlier histories
+  Instant held_until_;
 };
 
 }  // namespace witan::sim::machines

@@ -80,6 +80,32 @@ void start_namesake(Site& site) {
   namesake.kill();
 }
 
+// On the first day, the founders cannot tell the loss from their first start. Later they wait for the operator.
+void lose_all_disks(Site& site) {
+  const bool is_late = !site.is_first_day || site.rng.chance(1, 2);
+  site.note(is_late ? "fault: all disks lost later" : "fault: all disks lost on the first day");
+  site.is_first_day = !is_late;
+  for (Machine& machine : site.machines) {
+    machine.wipe();
+    if (is_late) machine.age_cluster_file();
+  }
+  site.acknowledged.clear();
+  site.begin_history(Duration::zero());
+  if (!is_late) return site.disturb();
+  const auto is_member = [](const Machine& one) { return one.id() != kNoMember; };
+  if (site.run_until(seconds(20), [&] { return std::ranges::any_of(site.machines, is_member); })) {
+    return site.violate("bootstrap", "empty servers have bootstrapped a cluster after the first day");
+  }
+  for (Machine& machine : site.machines) {
+    machine.kill();
+    machine.allow_late_bootstrap(true);
+  }
+  site.begin_history(node::kShortestDefaultHold);
+  site.disturb();
+  site.settle();
+  for (Machine& machine : site.machines) machine.allow_late_bootstrap(false);
+}
+
 // Within the limit of core M15, because the founders reach the survivors. Nothing can be repaired without a quorum.
 void wipe_founders(Site& site) {
   site.note("fault: all founders wiped");
@@ -103,9 +129,9 @@ World::~World() = default;
 Verdict World::run() {
   constexpr int kEpisodes = 6;
   constexpr std::array kChoices = {
-      move_all,          wipe_one,  lose_one_directory, resize,           resize,
-      start_namesake,    clone_all, clone_in_isolation, rehearse_restore, return_old_majority,
-      recover_by_mistake};
+      move_all,           wipe_one,      lose_one_directory, resize,           resize,
+      start_namesake,     clone_all,     clone_in_isolation, rehearse_restore, return_old_majority,
+      recover_by_mistake, lose_all_disks};
   Site& site = *site_;
   const Instant begin = site.scheduler.now();
   found(site);

@@ -5,6 +5,9 @@
 //   rule         a violation is
 //   one-cluster  a write that a second cluster has acknowledged
 //   kept         an acknowledged write that a member lacks after the faults
+//   tokens       a write of a new history whose revision is not above all earlier ones
+//   hold         a write within a minute after a recovery or a late bootstrap
+//   bootstrap    an empty cluster that servers make by default after the first day of their cluster file
 //   namesake     a member that answers, and is replaced by an empty server of its name
 //   copy         a clone that serves or stays unmarked, or a member that loses its place beside clones
 //   drill        a server of a drill that joins the cluster

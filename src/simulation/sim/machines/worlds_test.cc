@@ -24,7 +24,8 @@ TEST(Machines, OneClusterRepairsItselfAndKeepsItsWrites) {
   for (const char* const name :
        {"fault: founder wiped", "fault: all moved", "fault: addresses swapped", "fault: member wiped",
         "fault: duplicate name", "fault: all founders wiped", "fault: all cloned", "fault: cloned in isolation",
-        "fault: drill", "fault: old majority returned", "fault: mistaken recovery", "shrunk", "grown"}) {
+        "fault: all disks lost later", "fault: all disks lost on the first day", "fault: drill",
+        "fault: old majority returned", "fault: mistaken recovery", "shrunk", "grown"}) {
     EXPECT_GT(counts[name], 0u) << name;
   }
 }

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "client/connection/api.h"
+#include "core/node/new_history.h"
 #include "core/node/survivor.h"
 #include "core/store/snapshot.h"
 #include "foundation/base/check.h"
@@ -23,11 +24,12 @@ namespace witan::sim::restores {
 namespace {
 
 constexpr Duration kSampling = milliseconds(10);
-constexpr Duration kSettling = seconds(40);  // a hold that restarts with its member, and the end of abandoned sessions
+// A hold that restarts with its member, and the end of abandoned sessions.
+constexpr Duration kSettling = node::kShortestDefaultHold + seconds(40);
 constexpr std::array kDialectNames = {"etcd", "ZooKeeper", "Consul", "the library"};
 
-// The flags of the restore: --end-sessions, the default for an archive, and the default for a file.
-enum class Way : uint8_t { EndSessions, Jump, Plain };
+// The options of the restore: the default ones, and --end-sessions=false with an archive and with a file.
+enum class Way : uint8_t { Default, Jump, Plain };
 
 // The clients of one dialect.
 struct Group {
@@ -151,13 +153,11 @@ class World::Impl {
 
   // ---- Restores
 
-  // The restore itself adds the *bump* to the revision and compacts there, so that old watches fail. The first leader
-  // then logs the *jump* above the lost revisions (core B7), which requires a bump. A *hold* refuses writes for one
-  // TTL, and then ends all leases.
-  int64_t bump() const { return way_ == Way::Plain ? 0 : 1; }
-  store::RestorePlan steps_for(const store::Store& restored) const {
-    if (way_ == Way::Plain) return {};
-    return {.jump_above = restored.revision(), .hold_ms = way_ == Way::EndSessions ? kTtl / milliseconds(1) : 0};
+  node::HistoryPlan history_after(const store::Store& restored) const {
+    if (way_ == Way::Default) return node::plan_new_history(restored, {}).value();
+    std::vector<store::Revision> archive_ends;
+    if (way_ == Way::Jump) archive_ends = {restored.revision()};
+    return node::plan_new_history(restored, {.end_sessions = false}, archive_ends).value();
   }
   // Stops a member that has the last written value, and reads its files.
   node::Survivor stop_and_read(Member& member) {
@@ -183,7 +183,8 @@ class World::Impl {
     for (int attempt = 0; attempt < attempts; ++attempt) {
       work();
       note(attempt == 0 ? "fault: restored" : "fault: restored again");
-      for (Member* const member : running_) member->restore(backup, bump(), steps_for(*saved), rng_.next());
+      const node::HistoryPlan history = history_after(*saved);
+      for (Member* const member : running_) member->restore(backup, history.revision_bump, history.steps, rng_.next());
       check_new_cluster(value_in(*saved));
     }
   }
@@ -196,9 +197,10 @@ class World::Impl {
     note("fault: recovered");
     for (Member* const member : std::exchange(running_, {&lagging})) member->kill();
     const std::string value = value_in(*survivor.store);
-    const store::RestorePlan steps = steps_for(*survivor.store);
-    const auto created = node::create_cluster_from_survivor(
-        lagging.options().data_dir, {.disk = lagging.disk(), .seed = rng_.next()}, std::move(survivor), bump(), steps);
+    const node::HistoryPlan history = history_after(*survivor.store);
+    const auto created =
+        node::create_cluster_from_survivor(lagging.options().data_dir, {.disk = lagging.disk(), .seed = rng_.next()},
+                                           std::move(survivor), history.revision_bump, history.steps);
     CHECK(created.has_value(), "a member cannot be recovered: {}", created.error().message);
     check_new_cluster(value);
   }
@@ -210,7 +212,7 @@ class World::Impl {
     value_ = restored_value;
     was_restored_ = true;
     const Instant restored = scheduler_.now();
-    if (way_ == Way::EndSessions && rng_.chance(1, 2)) expect({.conditions = {"writes_held"}}, kSettling);
+    if (way_ == Way::Default && rng_.chance(1, 2)) expect({.conditions = {"writes_held"}}, kSettling);
     // A crash may hit the jump, the hold, or the ends of the leases.
     for (int64_t crashes = rng_.between(0, 2); crashes > 0; --crashes) {
       run_for(milliseconds(rng_.between(0, 4000)));
@@ -218,7 +220,7 @@ class World::Impl {
       running_[rng_.below(running_.size())]->kill();
     }
     await_followers();
-    if (way_ != Way::EndSessions) return;
+    if (way_ != Way::Default) return;
     for (const Group& group : groups_) {
       if (run_until(kSettling, [&] { return group.last_grant > restored + kTtl; })) continue;
       violate("settled", fmt::format("no client of {} gets the lock after the restore", group.name()));
@@ -249,7 +251,7 @@ class World::Impl {
 
   void check_lock(Group& group) {
     if (was_restored_ && way_ == Way::Plain) return;
-    const bool all_count = !was_restored_ || way_ == Way::EndSessions;
+    const bool all_count = !was_restored_ || way_ == Way::Default;
     int holders = 0;
     for (size_t i = 0; i < group.lockers.size(); ++i) {
       const int64_t token = group.lockers[i]->token();
@@ -271,7 +273,7 @@ class World::Impl {
 
   const Plan plan_;
   Rng rng_ = Rng(plan_.seed).fork("restores");
-  const Way way_ = std::array{Way::Plain, Way::EndSessions, Way::Jump, Way::EndSessions}[plan_.seed % 4];
+  const Way way_ = plan_.seed % 8 == 0 ? Way::Plain : plan_.seed % 8 == 2 ? Way::Jump : Way::Default;
   Scheduler scheduler_{rng_.fork("scheduler"), plan_.random_order};
   Network network_{scheduler_, rng_.fork("network"), plan_.network};
   Journal journal_{scheduler_};

@@ -2,11 +2,11 @@
 // running. As in sim::World, a seed determines all events. The rules depend on the kind of the restore:
 //
 //   rule        a violation is                                         holds after
-//   one-holder  two clients that count on the same lock                --end-sessions; for ZooKeeper's connected
+//   one-holder  two clients that count on the same lock                default options; for ZooKeeper's connected
 //                                                                      clients after any restore with a jump
 //   tokens      a fencing token that is not above all earlier ones     any restore with a jump
 //   noticed     a follower that keeps a value which was taken back     the same; for the library after any restore
-//   settled     a lock that no client can take any more                --end-sessions
+//   settled     a lock that no client can take any more                default options
 #pragma once
 
 #include <cstdint>
