@@ -20,8 +20,11 @@ USER 10001:10001
 ENV PATH=/usr/libexec/witan:/usr/bin:/bin
 # The data is in a folder below the volume, because the root of a new volume may have lost+found.
 ENV ETCD_DATA_DIR=/var/lib/witan/data
+# The port is open for other machines only with client certificates or access control. To serve them without either, run
+# the container with WITAN_INSECURE_CLIENTS=true.
 ENV ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379
 ENV ETCD_ADVERTISE_CLIENT_URLS=http://127.0.0.1:2379
+ENV WITAN_INSECURE_CLIENTS=false
 VOLUME /var/lib/witan
 EXPOSE 2379 2380
 CMD ["etcd"]

@@ -123,6 +123,7 @@ def test_server_keeps_its_data_when_it_adopts_a_file(machine_network):
     machine_network.publish([member], "n1.example.net")
     operator.run("witan key cluster.key && cp -p cluster.key ../n1/")
     command = f"witan serve --name n1 --etcd-listen {member.address}:2379 --peer-listen {member.address}:2380"
+    command += " --insecure-clients"
     serve([member], f"{command} --cluster-key-file cluster.key")
     operator.run("witan put kept yes --endpoints n1.example.net:2379")
     operator.run(PAGE.command("--adopt") + " && cp -p cluster.secret ../n1/")

@@ -39,9 +39,10 @@ def test_granted_credentials_can_grow_and_end(machine_network):
 
 
 def test_members_swap_addresses_and_replace_a_lost_disk(machine_network):
-    operator, members = machine_network.operator, machine_network.found()
+    operator, members = machine_network.operator, machine_network.found("--insecure-clients")
     operator.run("witan put kept yes && witan auth disable")
     for member in members:
+        member.variables["WITAN_INSECURE_CLIENTS"] = "true"
         member.stop()
     for member, number in zip(members, (2, 1, 53), strict=True):
         member.move(number)
@@ -116,7 +117,7 @@ def test_two_lost_disks_serve_nothing_until_one_recovery(machine_network):
 @pytest.mark.long
 @pytest.mark.parametrize("access", ["enable", *harness.in_variants_run("disable")])
 def test_founding_from_a_backup_is_closed_and_has_a_new_id(machine_network, access):
-    operator, members = machine_network.operator, machine_network.found()
+    operator, members = machine_network.operator, machine_network.found("--insecure-clients")
     old = machine_network.settles(members)["cluster_id"]
     operator.run(f"witan auth {access} && witan backup early.db && witan put kept yes && witan backup late.db")
     for member in members:
@@ -194,7 +195,8 @@ def test_running_cluster_adopts_a_file_and_keeps_its_ports(machine_network):
     machine_network.publish(members)
     operator.run(f"witan key key && witan context add old --endpoints {SEED}:2379 && witan context use old")
     listed = ",".join(f"{one.name}={one.address}:2380" for one in members)
-    ports = {one: f"--etcd-listen {one.address}:2379 --peer-listen {one.address}:2380" for one in members}
+    ports = {one: f"--etcd-listen {one.address}:2379 --peer-listen {one.address}:2380 --insecure-clients"
+             for one in members}
     for one in members:
         one.start(f"witan serve --name {one.name} {ports[one]} --initial-cluster {listed} "
                   "--cluster-key-file ../operator/key")

@@ -51,7 +51,7 @@ def test_commands_pass_a_dead_and_a_frozen_address_of_a_name(machine_network):
     machine_network.publish([dead, *members])
     operator.site.run(f"ip neighbour replace {dead.address} lladdr 02:00:00:00:00:99 dev eth0")
     for member in members:
-        start_listed(member, members, f"--insecure-peers --etcd-listen {member.address}:2379")
+        start_listed(member, members, f"--insecure-peers --insecure-clients --etcd-listen {member.address}:2379")
     operator.retry(f"witan put kept yes --endpoints {SEED}:2379 && witan status --endpoints {SEED}:2379")
     members[0].process.send_signal(signal.SIGSTOP)
     assert operator.run(f"witan get kept --endpoints {SEED}:2379 --timeout 30s").endswith("yes")
@@ -68,7 +68,7 @@ def test_status_finds_two_clusters_behind_one_name(machine_network):
         if server.process:
             server.wipe()
         server.start(f"witan serve --etcd-listen 0.0.0.0:2379 --etcd-advertise {server.address}:2379 "
-                     f"--initial-cluster-token {token}")
+                     f"--initial-cluster-token {token} --insecure-clients")
         server.logs(READY)
         assert text in machine_network.operator.run(status, code)
 

@@ -285,7 +285,7 @@ class FarServer(consul_server.ConsulServer):
     def argv(self):
         words = super().argv()
         words[words.index("--etcd-listen") + 1] = f"0.0.0.0:{self.client_port.number}"
-        return [*words, "--allow-plain-clients"]
+        return [*words, "--allow-plain-clients", "--insecure-clients"]
 
 
 @contextlib.contextmanager

@@ -42,6 +42,7 @@ def test_vanished_machine_ends_connections_and_a_stalled_reader_does_not(tmp_pat
         cluster = consul_server.cluster(1, tmp_path)
         server = cluster[0]
         server.consul_listen = f"{near.address}:{server.consul_port.number}"
+        server.options.extra = (*server.options.extra, "--insecure-clients")
         scene.enter_context(cluster)
 
         def connection_to(name, site, public):

@@ -137,8 +137,12 @@ def image(packages, tmp_path):
 
 def test_container_keeps_its_data_in_the_volume(image):
     image.shell("cp -a /var/lib/witan /run/volume")
+    image.run("single", 4, image.command, {}, {"/var/lib/witan": "/run/volume"})
+    eventually(lambda: "only programs on this machine are served" in image.shell("cat /run/single.log"), 60)
+    image.shell("! witan put k anonymous --endpoints 10.0.0.4:2379 --timeout 1s")
+    image.stop("single")
     for host, command, output in ((2, "put k v", ""), (3, "get k", "v")):
-        image.run("single", host, image.command, {}, {"/var/lib/witan": "/run/volume"})
+        image.run("single", host, image.command, {"WITAN_INSECURE_CLIENTS": "true"}, {"/var/lib/witan": "/run/volume"})
         image.wait_for(f"http://10.0.0.{host}:2379/readyz")
         assert image.shell(f"witan {command} --endpoints 10.0.0.{host}:2379").endswith(output)
         image.stop("single")

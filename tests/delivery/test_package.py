@@ -37,8 +37,11 @@ def shell(packages, tmp_path):
 def test_data_outlives_upgrade_removal_and_purge(shell):
     assert shell("ls -A /var/lib/witan") == "", "the installation does not start a cluster"
     assert shell("stat -c '%U %G %a' /var/lib/witan") == "witan witan 700"
+    assert shell(f"stat -c '%G %a' {CONFIG}") == "witan 640"
+    shell(f"""echo 'dns-token = "secret"' >> {CONFIG}""")
     shell(f"echo '# edited' >> {CONFIG}; systemctl start witan; witan put /key kept")
     pid = shell("cat /run/witan.pid")
+    shell(f"chgrp root {CONFIG}; chmod 644 {CONFIG}")  # as earlier packages have installed it
 
     assert "systemctl restart witan" in shell("dpkg -i /mnt/witan_2_*.deb")
     assert shell(f"stat -c %U /proc/{pid}") == "witan", "the upgrade leaves the restart to the operator"

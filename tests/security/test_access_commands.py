@@ -107,6 +107,8 @@ def test_users_and_roles_are_managed(recommended, tmp_path):
 def test_operator_switches_access_control_off_tries_it_and_switches_it_on(make_recommended):
     cluster = make_recommended()
     operator, shop = cluster.operator, cluster.grant("shop", "--write", "/shop/")
+    assert "--insecure-clients" in operator.witan("auth", "disable", code=1)
+    cluster.members[0].restart("--insecure-clients")
     operator.witan("auth", "disable")
     operator.witan("auth", "trial", "start")
     shop.witan("put", "/other", "1")

@@ -258,6 +258,7 @@ def test_foreign_files_change_nothing(recommended):
         assert complaint in operator.witan("grant", "kept", "--renew", "--certificate", file, code=1)
     app.witan("put", "/kept/a", "1")
     own = operator.folder / "kept.context"
+    (operator.folder / "cut.context").touch(0o600)
     (operator.folder / "cut.context").write_text(re.sub("(BEGIN CERTIFICATE-----\n).*\n", r"\1", own.read_text()))
     operator.witan("context", "add", "cut", "cut.context", code=1)
     own.write_text(own.read_text().replace(recommended.seed, "former.test"))

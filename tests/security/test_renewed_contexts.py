@@ -126,6 +126,7 @@ def test_only_the_credentials_of_the_same_context_are_replaced(recommended):
         files["cluster"] = text if text == old else text.replace(recommended.seed, "other.example.net")
         files["user"] = text if text == old else text.replace('"reader"', '"writer"')
         for name, content in files.items():
+            (app.folder / f"{name}.context").touch(0o600)
             (app.folder / f"{name}.context").write_text(content)
 
     write_contexts(old)

@@ -90,6 +90,7 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
   void accept(std::unique_ptr<env::Connection> connection) override { server_->accept(std::move(connection)); }
   void serve_dns(std::unique_ptr<env::DatagramSocket> socket) override { dns_.serve(std::move(socket)); }
   void accept_dns(std::unique_ptr<env::Connection> connection) override { dns_.accept(std::move(connection)); }
+  bool has_access_control() const override { return access_.mode() != api::consul::AccessMode::Off; }
   void leave(Function<void(Result<>)> done) override { presence_->leave(std::move(done)); }
 
   void reconfigure(const discovery::Definitions& definitions, Function<void(Result<>)> done) override {

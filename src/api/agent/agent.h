@@ -59,6 +59,8 @@ class Agent : public api::FrontEnd {
   // accept() serves HTTP, and stop() also saves the state.
   virtual void serve_dns(std::unique_ptr<env::DatagramSocket> socket) = 0;
   virtual void accept_dns(std::unique_ptr<env::Connection> connection) = 0;
+  // As last heard from a member; false before the first contact.
+  virtual bool has_access_control() const = 0;
   // As in api::consul::Server. The id of the node stays.
   virtual void reconfigure(const discovery::Definitions& definitions, Function<void(Result<>)> done) = 0;
   // Deletes the node in the cluster, which ends its sessions. Only stop() should follow. Error: Unavailable.

@@ -107,8 +107,11 @@ void read_slice(const std::shared_ptr<Walker>& walker) {
     if (!slice) return walker->work.done(std::unexpected(std::move(slice.error())));
     visit_slice(walker, *slice, end);
   };
-  if (!run->by_entry_rules) return read_range(walker->context, walker->visitor, range, std::move(on_slice));
+  if (!run->by_entry_rules && walker->context.access.enabled()) {
+    return read_range(walker->context, walker->visitor, range, std::move(on_slice));
+  }
   // As in Consul's API, the member reads the entries, and visit_slice() leaves out the entries that an ACL hides.
+  // The same holds for all keys without access control, because the visitor cannot log in to see the whole range.
   range.with_acls = true;
   read_in_txn(walker->context, node::Caller::member(), range, std::move(on_slice));
 }
@@ -152,6 +155,8 @@ void count_prefix(Context& context, const Visitor& visitor, std::string_view pre
   const std::string end = auth::end_of_prefix(prefix);
   const store::Range range{.range = {prefix, end}, .count_only = true};
   const std::optional<auth::Need> need = visitor.entries.on_prefix(auth::Verb::Read, prefix);
+  // As in read_slice(), one protected znode must not hide a whole folder.
+  if (!context.access.enabled()) return read_in_txn(context, node::Caller::member(), range, std::move(done));
   if (!need) return read_range(context, visitor, range, std::move(done));
   read_in_txn(context, caller_with(visitor, *need), range, std::move(done));
 }

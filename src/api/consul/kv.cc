@@ -6,6 +6,7 @@
 #include <absl/strings/escaping.h>
 
 #include "api/consul/codec.h"
+#include "api/consul/protected_entry.h"
 #include "api/consul/routes.h"
 #include "foundation/base/json.h"
 #include "foundation/base/planted.h"
@@ -74,6 +75,7 @@ Result<Reply> get_kv(const Request& request, const View& view) {
   if (request.argument.empty()) return fail(Code::Invalid, "Missing key name");
   const auto found = view.keys().find(key);
   if (found == view.keys().end()) return empty_reply(404);
+  TRY(check_open_read(request.clearance, view, key));
   if (request.target.has("raw")) {
     return Reply{.content_type = "text/plain",
                  .headers = "X-Content-Type-Options: nosniff\r\nContent-Security-Policy: sandbox\r\n",

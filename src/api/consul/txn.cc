@@ -9,6 +9,7 @@
 
 #include "api/consul/acl/guards.h"
 #include "api/consul/codec.h"
+#include "api/consul/protected_entry.h"
 #include "api/consul/queries.h"
 #include "api/consul/routes.h"
 #include "foundation/base/json.h"
@@ -87,7 +88,7 @@ struct RecordAccess {
 class TxnPlan {
  public:
   TxnPlan(Draft& draft, const Clearance& clearance)
-      : draft_(draft), root_(draft.view().kv_root()), filter_(clearance, draft.view()) {}
+      : draft_(draft), root_(draft.view().kv_root()), clearance_(clearance), filter_(clearance, draft.view()) {}
   std::vector<ResultRow> take_results() { return std::move(results_); }
 
   Result<> run(std::string_view verb, const KvOperation& operation) {
@@ -98,6 +99,7 @@ class TxnPlan {
       return {};
     }
     if (operation.key.empty()) return refuse("Must provide key");
+    if (verb != "delete") TRY(check_open_read(clearance_, draft_.view(), key));
     const Entry entry = read_entry(draft_, key);
     TRY(is_reading_verb(verb) ? check_entry(verb, operation, entry) : change_entry(verb, operation, entry));
     if (!verb.starts_with("delete") && verb != "check-not-exists") add_entry(key, verb.starts_with("get"));
@@ -245,6 +247,7 @@ class TxnPlan {
 
   Draft& draft_;
   const std::string root_;
+  const Clearance clearance_;
   const EntryFilter filter_;
   std::vector<ResultRow> results_;
   size_t listed_ = 0;        // keys of all get-tree operations

@@ -119,7 +119,11 @@ void access_explain(Service& service, CallKey call, std::string_view message) {
   const std::string name = name_of_caller(service.access().judge().tables(), subject);
   const Method* const method = find_method(request.path());
   witanpb::ExplainResponse response;
-  if (!caller.known) {
+  if (!service.access().enabled()) {
+    response.set_explanation(
+        "the ACL of a znode protects a key of this request; use other keys, a ZooKeeper client that the ACL allows, "
+        "or the user root after `witan auth trial start`");
+  } else if (!caller.known) {
     response.set_explanation(name + " does not exist, or has newer credentials");
   } else if (method != nullptr && !caller.rights->is_root()) {
     response.set_explanation(fmt::format("{} lacks {}", name, lacked_right(caller, *method, request.request())));

@@ -103,7 +103,12 @@ void auth_enable(Service& service, CallKey call, std::string_view message) {
 void auth_disable(Service& service, CallKey call, std::string_view message) {
   etcdserverpb::AuthDisableRequest request;
   if (!service.parse(call, message, request)) return;
-  change_tables(service, call, [](const auth::Tables& /*tables*/, auth::Change& change) {
+  change_tables(service, call, [&service](const auth::Tables& tables, auth::Change& change) -> Result<> {
+    if (tables.settings.enabled && service.options().needs_access_control) {
+      return fail(Code::Refused,
+                  "without access control, the members would reject all clients on other machines: first restart "
+                  "each member with --insecure-clients, if the network is trusted");
+    }
     change.put.settings.enabled = false;
     change.put.settings.trial = false;
     return Result<>();

@@ -141,7 +141,7 @@ void Callers::set_audit_target(wire::StreamId stream, std::string_view target) {
 Status Callers::end(wire::StreamId stream, const Status& status) {
   const bool lacks_right = status.text == text_of(Error::PermissionDenied);
   Status shown = status;
-  if (lacks_right && subject(stream).empty()) {
+  if (lacks_right && access_.enabled() && subject(stream).empty()) {
     shown = status_of(Error::UserEmpty);
     if (status.code == wire::GrpcStatus::Unknown) shown.code = status.code;
   }

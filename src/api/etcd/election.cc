@@ -177,7 +177,7 @@ class Observe final : public StreamHandler, private ChangeSink {
       const store::Change& change = ref.get();
       // After a deletion, or for the first candidate, the leader must be read again. A new value of the leader is sent
       // directly, unless the ACL of a znode may protect it.
-      const bool may_be_protected = ref.events->batch().znode_events != nullptr && service_.access().enabled();
+      const bool may_be_protected = ref.events->batch().znode_events != nullptr;
       if (!change.after || !leader_ || may_be_protected) return read_leader(node::Consistency::Local);
       if (congested()) {
         skipped_ = true;

@@ -51,8 +51,9 @@ struct Options {
   // Host names that lead to the members also after their IP addresses have changed, for MemberList.
   std::vector<std::string> lasting_names;
   AccessOptions access;
-  Pages* pages = nullptr;        // null: there is no console; must outlive the server
-  RefusingPort* port = nullptr;  // of the clients; null: it never refuses; must outlive the server
+  bool needs_access_control = false;  // without it, the member would reject the clients of other machines
+  Pages* pages = nullptr;             // null: there is no console; must outlive the server
+  RefusingPort* port = nullptr;       // of the clients; null: it never refuses; must outlive the server
   // For the tools of etcd. If null, they receive the same file as `witan backup`.
   MakeSnapshotContainer foreign_snapshots = nullptr;
 };

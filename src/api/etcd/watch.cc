@@ -11,6 +11,7 @@
 #include "api/etcd/watch_stream.h"
 #include "core/serving/access/trial_rounds.h"
 #include "core/store/acl.h"
+#include "core/store/feature_level.h"
 #include "foundation/base/coding.h"
 #include "foundation/base/planted.h"
 #include "foundation/proto/etcd/rpc.pb.h"
@@ -204,8 +205,9 @@ std::string WatchStream::deny(const store::KeyRange& range) {
   if (has_invalid_token()) {
     return fmt::format("rpc error: code = Unauthenticated desc = {}", text_of(Error::InvalidAuthToken));
   }
-  return fmt::format("rpc error: code = {} desc = {}", subject().empty() ? "InvalidArgument" : "PermissionDenied",
-                     text_of(denial_of(subject())));
+  const Error error = service_.access().enabled() ? denial_of(subject()) : Error::PermissionDenied;
+  return fmt::format("rpc error: code = {} desc = {}",
+                     error == Error::UserEmpty ? "InvalidArgument" : "PermissionDenied", text_of(error));
 }
 
 size_t WatchStream::try_watcher(const auth::TriedCaller& caller, const Watcher& watcher) {
@@ -453,9 +455,13 @@ WatchStream::Treatment WatchStream::treatment_of(const Watcher& watcher, const E
   if (change.after ? watcher.no_put : watcher.no_delete) return Treatment::Skip;
   const auto has_key = [&](const store::KeyRange& part) { return part.contains(change.key); };
   if (watcher.only_parts && std::ranges::none_of(watcher.parts, has_key)) return Treatment::Skip;
-  if (event.events->batch().znode_events == nullptr || !service_.access().enabled()) return Treatment::Send;
+  if (event.events->batch().znode_events == nullptr) return Treatment::Send;
+  const AccessControl& access = service_.access();
+  if (!access.enabled() && service_.client().view().feature_level < store::kFeatureOfBindingAcls)
+    return Treatment::Send;
   const std::string_view caller = subject();
-  if (store::allows(event.events->acl_of(change.key), {&caller, 1}, store::perm::kRead) || standing().rights->is_root())
+  if (store::allows(event.events->acl_of(change.key), {&caller, 1}, store::perm::kRead)) return Treatment::Send;
+  if (access.judge().identifies_callers() && access.standing_if_enabled(caller).rights->is_root())
     return Treatment::Send;
   return watcher.hides_nothing ? Treatment::Deny : Treatment::Skip;
 }

@@ -1,7 +1,7 @@
 // Two layers protect a key, and a caller other than root must pass both:
 //   rights  of the caller's user or token, from etcd's roles and Consul's policies (core/auth/rights.h)
 //   ACLs    of ZooKeeper, because a key such as "/a/b" is also a znode, and another API must not bypass its ACL
-// rights() is null while access control is off.
+// rights() is null while access control is off. From kFeatureOfBindingAcls on, the second layer also applies then.
 //
 // A *trial* is a dry run of access control, which reports the rights that callers lack. Therefore a failed check
 // returns overlook(), which is false normally. In a trial, overlook() records the right and lets the check continue.
@@ -46,6 +46,16 @@ bool is_only_for_root(const State& state, Verb verb, const KeyRangeView& range) 
 
 KeyRangeView one_key(std::string_view key) { return {.begin = key, .single = true}; }
 
+// Whether the ACLs of znodes bind a caller of another API while access control is off. They do not bind the member.
+// During a trial the APIs identify their callers, so an operator can then repair protected znodes as root.
+bool is_bound_without_access_control(const State& state, std::span<const std::string_view> principals, WallTime now) {
+  if (state.level() < kFeatureOfBindingAcls) return false;
+  const std::string_view subject = auth::subject_of(principals);
+  if (subject == auth::kMemberSubject || subject == kSuperPrincipal) return false;
+  const auth::Judge& judge = state.access.judge();
+  return !judge.on_trial() || !judge.standing_if_enabled(subject, now).rights->is_root();
+}
+
 }  // namespace
 
 bool may_write_znode(const State& state, const auth::Rights& rights, std::string_view path) {
@@ -88,7 +98,21 @@ bool Permit::is_user() const {
 }
 
 bool Permit::allows(const Header& header, const Body& body) const {
-  if (rights() == nullptr || rights()->is_unlimited()) return true;
+  if (rights() == nullptr) {
+    // Only the ACLs of znodes can deny a command then, so only the commands that name keys are checked.
+    return std::visit(
+        [this]<class T>(const T& what) {
+          if constexpr (is_one_of<T, Put, DeleteRange, Range, Txn>) {
+            return allows(what);
+          } else if constexpr (std::is_same_v<T, Revert>) {
+            return std::ranges::all_of(what.keys, [this](const RevertedKey& item) { return allows(item); });
+          } else {
+            return true;
+          }
+        },
+        body);
+  }
+  if (rights()->is_unlimited()) return true;
   // The service registry writes internal keys for its callers. Its commands list the rights to check instead, such as
   // the right to write a service. This check precedes the test for root, because a denial also binds root (core C6).
   const bool can_list_needs = std::holds_alternative<Txn>(body) || std::holds_alternative<LeaseGrant>(body);
@@ -132,7 +156,11 @@ bool Permit::allows(const Header& header, const Body& body) const {
 // ---- Keys
 
 bool Permit::allows(Verb verb, const KeyRangeView& range) const {
-  if (rights() == nullptr || rights()->is_root()) return true;
+  if (rights() == nullptr) {
+    return state_.znode_rows.empty() || !is_bound_without_access_control(state_, principals_, now_) ||
+           acls_allow(verb, range);
+  }
+  if (rights()->is_root()) return true;
   if (!rights()->allows(Resource::Key, verb, auth::Names{range.begin, range.end, range.single})) {
     return overlook(verb, range);
   }
@@ -141,7 +169,8 @@ bool Permit::allows(Verb verb, const KeyRangeView& range) const {
 }
 
 bool Permit::allows_past(const KeyRangeView& range, Revision since) const {
-  if (rights() == nullptr || rights()->is_root()) return true;
+  if (rights() == nullptr ? !is_bound_without_access_control(state_, principals_, now_) : rights()->is_root())
+    return true;
   return allows(Verb::Read, range) && state_.former_acls.are_readable(range, since, principals_);
 }
 
@@ -166,7 +195,8 @@ bool Permit::allows(const DeleteRange& erase) const {
 
 bool Permit::allows(const RevertedKey& item) const {
   if (!allows(Verb::Write, one_key(item.key))) return false;
-  if (rights() == nullptr || (item.deletes && !item.sets_acl) || !is_znode(item.key)) return true;
+  if (rights() == nullptr && !is_bound_without_access_control(state_, principals_, now_)) return true;
+  if ((item.deletes && !item.sets_acl) || !is_znode(item.key)) return true;
   const auto is_allowed = [&](const RevertedParent& parent) {
     return parent.acl.empty() || allows_parent_acl(item.key.substr(0, parent.length));
   };

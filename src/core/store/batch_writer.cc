@@ -173,7 +173,7 @@ void BatchWriter::remember_row(std::string_view path, const ZnodeRow& next, int6
 
 void BatchWriter::retire_row(std::string_view path) {
   remember_row(path, {});
-  if (state_.access.judge().enabled()) {
+  if (state_.access.judge().enabled() || state_.level() >= kFeatureOfBindingAcls) {
     Blob acl = state_.znode_rows.acl_of(path);
     if (!allows(acl, {}, perm::kRead)) state_.former_acls.add(path, {std::move(acl), at_});
   }

@@ -16,6 +16,7 @@
 #include "foundation/base/check.h"
 #include "foundation/base/digest.h"
 #include "foundation/os/descriptor.h"
+#include "foundation/os/files/private_file.h"
 #include "foundation/os/input_file.h"
 
 namespace witan::os {
@@ -55,13 +56,6 @@ std::unexpected<Error> io_error(std::string_view what, const std::string& path) 
   if (error == EACCES) advice = "; it must belong to the user who runs the member";
   return fail(error == EEXIST ? Code::Exists : Code::Io,
               fmt::format("the key file {} cannot be {}: {}{}", path, what, std::strerror(error), advice));
-}
-
-Result<> check_mode(const std::string& path, mode_t mode) {
-  if ((mode & (S_IRWXO | S_IWGRP)) == 0) return {};
-  return fail(Code::Refused, fmt::format("the key file {} can be read or changed by other users of this machine (mode "
-                                         "{:03o}): chmod 600 {}",
-                                         path, mode & 0777u, path));
 }
 
 }  // namespace
@@ -105,20 +99,14 @@ Result<std::vector<ClusterKey>> parse_cluster_keys(std::string_view bytes, std::
 
 Result<std::vector<ClusterKey>> read_cluster_keys(const std::string& path, const Logger& log) {
   const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  struct stat facts{};
-  if (!file.valid() || ::fstat(file.get(), &facts) != 0) return io_error("read", path);
-  TRY(check_mode(path, facts.st_mode));
+  if (!file.valid()) return io_error("read", path);
+  TRY(check_private(path, "the key file"));
   const Result<std::string> bytes = read_to_end(file.get());
   std::vector<std::string> warnings;
   auto keys = bytes ? parse_cluster_keys(*bytes, &warnings) : std::unexpected(bytes.error());
   for (const std::string& warning : warnings) log.warn("the key file {}: {}", path, warning);
   if (!keys) return fail(keys.error().code, fmt::format("the key file {}: {}", path, keys.error().message));
   return keys;
-}
-
-Result<> check_private(const std::string& path) {
-  struct stat facts{};
-  return ::stat(path.c_str(), &facts) == 0 ? check_mode(path, facts.st_mode) : Result<>();
 }
 
 std::string make_cluster_key() {

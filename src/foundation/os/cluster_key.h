@@ -26,9 +26,6 @@ Result<std::vector<ClusterKey>> parse_cluster_keys(std::string_view bytes,
 // write to it; Invalid as above.
 Result<std::vector<ClusterKey>> read_cluster_keys(const std::string& path, const Logger& log = {});
 
-// Applies the rule for the mode of a key file to another file with keys. Error: Refused.
-Result<> check_private(const std::string& path);
-
 // Returns a new random key as a line of a key file.
 std::string make_cluster_key();
 

@@ -52,7 +52,7 @@ std::string advice_for_tls(const Connection& connection, const ConnectionWords& 
   const bool is_stored = os::Contexts::of_process().path_of(context.name).has_value();
   const std::string of_operator = "context CLUSTER_FILE" + (is_stored ? " --name " + name : "");
   const bool is_operator = !context.text.keys.empty();  // a granted context has no private key
-  const std::string update = is_operator ? of_operator : "trust CLUSTER_FILE " + name;
+  const std::string update = is_operator ? of_operator : fmt::format("trust CLUSTER_FILE {} --force", name);
   return fmt::format(
       "\nThe context {} may be damaged, or belong to another cluster. After a rotation of the CA, "
       "`witan cluster {}` updates it.",

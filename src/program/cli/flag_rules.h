@@ -34,7 +34,7 @@ struct FlagRule {
 };
 
 inline constexpr std::string_view kFlagsOfConnection =
-    "--context --endpoints --timeout --cacert --cert --key --user --token";
+    "--context --endpoints --timeout --cacert --cert --key --user --token --token-file";
 
 enum class Mention : uint8_t { None, Off, Given };  // Off: a switch with the value false
 

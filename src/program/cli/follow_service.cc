@@ -35,7 +35,7 @@ class InstanceFileWriter {
  public:
   InstanceFileWriter(const ClientCommand& command, const Arguments& arguments)
       : name_(arguments.text("NAME")), path_(arguments.text("--follow")), reload_(arguments.text("--reload")),
-        limit_(arguments.duration("--limit", seconds(10))), json_(command.json), file_(path_, !reload_.empty()) {}
+        limit_(arguments.duration("--limit", seconds(10))), json_(command.json), file_(path_, !reload_.empty(), 0666) {}
 
   // Returns the instances of the existing file. Error: the file cannot be replaced, or belongs to another service.
   Result<std::optional<client::InstanceSet>> open() {

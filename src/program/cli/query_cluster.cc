@@ -242,6 +242,22 @@ MemberStatus status_of(const etcdserverpb::Member& member, const std::vector<Ans
   return out;
 }
 
+// Connects to the ports of ZooKeeper and Consul, at the IP addresses at which the members have answered.
+void probe_client_ports(const ClusterQuery& query, ClusterStatus& cluster) {
+  std::vector<env::Address> addresses;
+  std::vector<health::ClientPort*> ports;
+  for (MemberStatus& member : cluster.members) {
+    const Result<env::Address> answered = env::parse_address(member.remote);
+    if (!answered || !member.answers()) continue;
+    for (auto& [api, port] : member.client_ports) {
+      addresses.push_back({answered->host, port.number});
+      ports.push_back(&port);
+    }
+  }
+  std::vector<std::string> errors = query.sender.probe(addresses, query.timeout);
+  for (size_t i = 0; i < ports.size(); ++i) ports[i]->error = std::move(errors[i]);
+}
+
 // The status if no endpoint returned the members of the cluster.
 ClusterStatus status_of_endpoints(std::vector<Answer> answers) {
   ClusterStatus out;
@@ -392,6 +408,7 @@ ClusterStatus ClusterQuery::once() const {
   }
   for (const etcdserverpb::Member& member : members) out.members.push_back(status_of(member, answers));
   std::ranges::sort(out.members, {}, &MemberStatus::name);
+  probe_client_ports(*this, out);
   // Endpoints that belong to no member of the cluster: mistyped, or of another cluster. The later answers are left
   // out, because an outdated list may have led to a former member.
   answers.resize(endpoints.size());

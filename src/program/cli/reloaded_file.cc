@@ -55,8 +55,8 @@ Result<> run_hook(const std::string& line, os::Job job, Duration limit) {
   return fail(is_inconclusive(*result) ? Code::Unavailable : Code::Invalid, result->failure());
 }
 
-ReloadedFile::ReloadedFile(std::string path, bool has_reload)
-    : path_(std::move(path)), has_reload_(has_reload), file_(path_, DEFFILEMODE) {}
+ReloadedFile::ReloadedFile(std::string path, bool has_reload, mode_t mode)
+    : path_(std::move(path)), has_reload_(has_reload), file_(path_, mode) {}
 
 bool ReloadedFile::differs(std::string_view bytes) {
   const Result<std::string> content = file_.read((bytes.size() >> 20) + 1);

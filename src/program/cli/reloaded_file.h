@@ -20,7 +20,8 @@ Result<> run_hook(const std::string& line, os::Job job, Duration limit);
 // The functions block.
 class ReloadedFile {
  public:
-  ReloadedFile(std::string path, bool has_reload);
+  // A new file gets `mode`, less the umask.
+  ReloadedFile(std::string path, bool has_reload, mode_t mode);
 
   os::ReplacedFile& file() { return file_; }
   // Whether the file lacks these bytes, or cannot be read.

@@ -154,6 +154,24 @@ std::vector<ServerReply> SystemSender::send(const std::vector<env::Address>& ser
   return replies;
 }
 
+std::vector<std::string> SystemSender::probe(const std::vector<env::Address>& addresses, Duration timeout) {
+  std::vector<std::string> errors(addresses.size());
+  if (addresses.empty()) return errors;
+  os::Network network({.drops_undelivered = true});
+  os::Loop loop("probes");
+  size_t running = addresses.size();
+  loop.post([&] {
+    for (size_t i = 0; i < addresses.size(); ++i) {
+      network.connect(loop, addresses[i], timeout, [&, i](const Result<std::unique_ptr<env::Connection>>& made) {
+        if (!made) errors[i] = made.error().message;
+        if (--running == 0) loop.stop();
+      });
+    }
+  });
+  loop.run();
+  return errors;
+}
+
 Instant SystemSender::now() const { return os::boot_now(); }
 
 void SystemSender::pause(Duration span) {

@@ -41,6 +41,11 @@ class RequestSender {
   // Sends all requests to all servers at the same time and returns one reply per server. Blocks for at most `timeout`.
   virtual std::vector<ServerReply> send(const std::vector<env::Address>& servers,
                                         const std::vector<ServerRequest>& requests, Duration timeout) = 0;
+  // Opens and closes a TCP connection to each address, all at the same time. Returns the errors, which are empty after
+  // success. Blocks for at most `timeout`. The default suits a network whose servers report no further ports.
+  virtual std::vector<std::string> probe(const std::vector<env::Address>& addresses, Duration /*timeout*/) {
+    return std::vector<std::string>(addresses.size());
+  }
   virtual Instant now() const = 0;
   virtual void pause(Duration span) = 0;
 };
@@ -53,6 +58,7 @@ class SystemSender final : public RequestSender {
 
   std::vector<ServerReply> send(const std::vector<env::Address>& servers, const std::vector<ServerRequest>& requests,
                                 Duration timeout) override;
+  std::vector<std::string> probe(const std::vector<env::Address>& addresses, Duration timeout) override;
   Instant now() const override;
   void pause(Duration span) override;
 

@@ -4,11 +4,11 @@ witan_module(
           etcd_command.cc import_etcd.cc import_zookeeper.cc key_commands.cc recover.cc restore.cc subcommands.cc
           restore_archive.cc server_command.cc server_commands.cc setting_flags.cc check_command.cc tool_commands.cc
           word_command.cc cluster_start.cc connection_flags.cc help_command.cc foreign_source.cc
-          switches.cc help_page.cc help_text.cc help_groups.cc
+          switches.cc help_page.cc help_text.cc help_groups.cc hide_secrets.cc
   HEADERS cert_command.h command_line.h command_table.h completion.h consul_agent.h etcd_command.h import_etcd.h
           import_zookeeper.h recover.h restore.h subcommands.h restore_archive.h server_command.h setting_flags.h
           check_command.h word_command.h cluster_start.h connection_flags.h foreign_source.h switches.h
-          help_page.h help_text.h help_groups.h
+          help_page.h help_text.h help_groups.h hide_secrets.h
   TESTS client_commands_test.cc config_test.cc switches_test.cc zoo_file_test.cc
   DEPS program/migrate/zookeeper program/migrate/etcd program/cli program/settings program/server program/archive
   LIBS CLI11::CLI11)

@@ -197,7 +197,8 @@ class CommandLine {
       return fail(Code::Invalid, fmt::format("a program must follow --; see witan {} --help", words));
     }
     std::vector<cli::FlagRule> rules = row.declared.rules;
-    rules.insert(rules.begin(), {"--token", cli::FlagRule::Kind::IdleWith, "--user"});
+    rules.insert(rules.begin(), {{"--token", cli::FlagRule::Kind::IdleWith, "--user"},
+                                 {"--token-file", cli::FlagRule::Kind::IdleWith, "--user --token"}});
     std::vector<std::string> warnings = TRY(cli::check_flag_rules(rules, [&](std::string_view flag) {
       const CLI::Option* const option = command.get_option_no_throw(std::string(flag));
       if (option != nullptr && option->count() > 0) return cli::Mention::Given;

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
+#include "foundation/os/files/private_file.h"
 #include "program/settings/config.h"
 
 namespace witan::server {
@@ -27,6 +28,7 @@ constexpr ConnectionFlag kConnectionFlags[] = {
     {"key", "FILE", "the private key of --cert"},
     {"user", "NAME:PASSWORD", "the user of a cluster with passwords; only NAME with WITAN_PASSWORD"},
     {"token", "TOKEN", "in place of --user: a token of `witan auth login` or of Consul"},
+    {"token-file", "FILE", "a file that contains the value of --token"},
 };
 
 using ConnectionValues = std::map<std::string, std::string>;
@@ -38,7 +40,8 @@ ConnectionValues with_variables(const ConnectionValues& flags, const os::Context
   for (const ConnectionFlag& flag : kConnectionFlags) {
     const std::string name = flag.name;
     const std::string text = variables(config::environment_name(name)).value_or("");
-    const bool is_overridden = name == "context" || (name == "user" && flags.contains("token"));
+    const bool has_token_flag = flags.contains("token") || flags.contains("token-file");
+    const bool is_overridden = name == "context" || (has_token_flag && (name == "user" || name.starts_with("token")));
     if (!text.empty() && !is_overridden) values.emplace(name, text);
   }
   return values;
@@ -70,6 +73,8 @@ Result<cli::Connection> ConnectionFlags::read(const os::Contexts::Variables& var
   ConnectionValues values = with_variables(given_, variables);
   cli::Connection connection = TRY(connection_before_flags(values, os::Contexts(variables)));
   ClientOptions& options = connection.options;
+  if (values.contains("token-file") && !values.contains("token"))
+    values["token"] = TRY(os::read_secret_file(values["token-file"]));
   if (values.contains("endpoints")) connection.endpoints = values["endpoints"];
   if (values.contains("cacert")) options.cacert = values["cacert"];
   if (values.contains("timeout")) {

@@ -20,10 +20,10 @@ constexpr HelpGroup kSettingGroups[] = {
     {"Clients of ZooKeeper", "zookeeper-*"},
     {"Clients of Consul", "consul-* token-persistence curator-prefixes endpoint-prefixes ca-key-file"},
     {"DNS", "dns-*"},
-    {"Linked datacenters", "federate link-ca-file primary-datacenter replication-token"},
+    {"Linked datacenters", "federate link-ca-file primary-datacenter replication-token*"},
     {"TLS with your own certificates",
      "cert-file key-file trusted-ca-file client-cert-auth client-crl-file allow-plain-clients plain-ports"},
-    {"Members without a cluster file", "initial-* join cluster-key-file insecure-peers peer-*"},
+    {"Members without a cluster file", "initial-* join cluster-key-file insecure-* peer-*"},
 };
 
 bool matches_help_pattern(std::string_view name, std::string_view pattern) {

@@ -32,6 +32,7 @@
 #include "program/main/command_line.h"
 #include "program/main/consul_agent.h"
 #include "program/main/etcd_command.h"
+#include "program/main/hide_secrets.h"
 #include "program/main/import_etcd.h"
 #include "program/main/import_zookeeper.h"
 #include "program/main/recover.h"
@@ -206,6 +207,7 @@ int main(int argc, char** argv) {
   witan::os::run_if_watchdog(argc, argv);
   try {
     std::vector<std::string> words(argv + 1, argv + argc);
+    witan::server::hide_secrets({argv + 1, argv + argc});
     // Test harnesses also use names such as consul.linux64.
     const std::string_view program = argv[0];
     const std::string_view name = program.substr(program.rfind('/') + 1);

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
+#include "foundation/os/files/private_file.h"
 #include "program/settings/agent_config.h"
 #include "program/settings/cluster_settings.h"
 #include "program/settings/etcd/urls.h"
@@ -74,7 +75,13 @@ Result<> apply_configuration_file(config::Config& config, const GivenSettings& a
       arguments.config_path.empty() ? sources.environment("WITAN_CONFIG").value_or("") : arguments.config_path;
   if (path.empty()) return {};
   const std::string contents = TRY(sources.read_file(path));
-  return apply_file(config, path, contents, arguments.known());
+  TRY(apply_file(config, path, contents, arguments.known()));
+  // The file is the first source, so it has set all settings that are given by now.
+  for (const config::Setting& setting : arguments.known()) {
+    if (setting.value != "SECRET" || !config.given.contains(std::string(setting.name))) continue;
+    return os::check_private(path, fmt::format("the {} in", setting.name));
+  }
+  return {};
 }
 
 // Later sources override earlier ones: file, environment, flags. `arguments` has only the flags that were given.
@@ -120,6 +127,11 @@ Result<config::Config> read_sources(const GivenSettings& arguments, const config
   config =
       TRY(arguments.is_serve ? apply_sources_of_serve(arguments, sources) : apply_sources(config, arguments, sources));
   if (arguments.is_agent) TRY(complete_agent_config(config, sources));
+  // A list of names is a narrower rule than the comparison of hosts, and also works behind NAT.
+  if (arguments.is_serve && config.tls.peers.allowed_names.empty() && !config.insecure_peers) {
+    config.tls.peers.compared_hosts = os::ComparedHosts::All;
+    config.tls.peers.always_compares_hosts = true;
+  }
   TRY(read_named_files(config, sources));
   name_own_server(config, sources);
   TRY(arguments.is_agent ? check_client_agent(config) : check(config));

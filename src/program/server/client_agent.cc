@@ -19,6 +19,7 @@
 #include "foundation/os/signals.h"
 #include "foundation/os/udp_socket.h"
 #include "foundation/os/worker.h"
+#include "program/server/port_guard.h"
 #include "program/server/reloader.h"
 #include "program/server/version.h"
 
@@ -108,7 +109,10 @@ class AgentProcess {
 
   Result<> listen_for_http(const env::Address& address) {
     return listen("Consul", config::ClientPort::Consul, address,
-                  [this](auto connection) { agent_->accept(std::move(connection)); });
+                  [this, guard = PortGuard(config_, config::ClientPort::Consul, loop_, log_)](auto connection) mutable {
+                    const bool is_admitted = guard.admits(connection->peer(), agent_->has_access_control());
+                    if (is_admitted) agent_->accept(std::move(connection));
+                  });
   }
 
   Result<> listen_for_dns(const env::Address& address) {

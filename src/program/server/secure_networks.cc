@@ -87,10 +87,16 @@ bool compares_only_common_names(const config::PeerTls& peers, const env::PeerInf
 }
 
 // See PeerTls::compared_hosts.
-bool compares_hosts(const config::Config& config, const env::PeerInfo& own, const Logger& log) {
+Result<bool> compares_hosts(const config::Config& config, const env::PeerInfo& own, const Logger& log) {
   const config::PeerTls& peers = config.tls.peers;
   if (!peers.is_required() || peers.compared_hosts == os::ComparedHosts::None || !config.peer_advertise) return false;
   if (os::fits_host(own, config.peer_advertise->host)) return true;
+  if (peers.always_compares_hosts) {
+    return fail(Code::Invalid,
+                fmt::format("the other members would reject {}, because it is not valid for {}: add that host to the "
+                            "certificate, or list the names of the members in --peer-cert-allowed-cn",
+                            peers.files.certificate, config.peer_advertise->host));
+  }
   log.warn(
       "any server with a certificate of the authority can act as a member: hosts are not compared, because the "
       "certificate of this member is not valid for {}",
@@ -286,8 +292,8 @@ Result<env::Network*> SecureNetworks::secure_peers(std::vector<os::ClusterKey> k
     env::Network* const connecting = keep(std::make_unique<os::CertificateNetwork>(*plain_members_, outgoing, policy));
     secure = keep(std::make_unique<SplitNetwork>(secure, *connecting));
   }
-  if (compares_hosts(config_, own, log_))
-    return keep(os::comparing_hosts(*secure, peers.compared_hosts, log_.named("peers")));
+  const bool needs_hosts = TRY(compares_hosts(config_, own, log_));
+  if (needs_hosts) return keep(os::comparing_hosts(*secure, peers.compared_hosts, log_.named("peers")));
   return peers.mode == config::PeerTlsMode::Allow ? keep(std::make_unique<SplitNetwork>(secure, old_way)) : secure;
 }
 

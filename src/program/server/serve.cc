@@ -1,6 +1,7 @@
 #include "program/server/serve.h"
 
 #include <algorithm>
+#include <atomic>
 #include <csignal>
 #include <cstdlib>
 #include <functional>
@@ -39,6 +40,7 @@
 #include "program/migrate/etcd/wrapped_state.h"
 #include "program/server/api_loop.h"
 #include "program/server/client_agent.h"
+#include "program/server/client_port_metrics.h"
 #include "program/server/early_dns.h"
 #include "program/server/existing_data.h"
 #include "program/server/founding/arrive.h"
@@ -53,6 +55,7 @@
 #include "program/server/network_wait.h"
 #include "program/server/network_watcher.h"
 #include "program/server/node_options.h"
+#include "program/server/port_guard.h"
 #include "program/server/process.h"
 #include "program/server/reloader.h"
 #include "program/server/secure_networks.h"
@@ -78,6 +81,7 @@ api::etcd::Options etcd_options(const config::Config& config) {
   out.max_request_bytes = config.max_request_bytes;
   out.max_txn_operations = config.etcd.max_txn_operations;
   out.gateway = config.etcd.gateway;
+  out.needs_access_control = !config.guarded_ports.empty();
   out.peers_use_https = config.tls.peers.is_on();
   out.lasting_names = config.cluster.names_for_etcd_clients;
   out.election_timeout = config.election;
@@ -151,6 +155,10 @@ class MemberProcess {
   void notify(std::string_view state) { supervisor_.notify(state); }
   void on_ready();
   void on_progress(const node::MemberProgress& progress);
+  // Adds a front end for the clients of `port`.
+  env::AcceptTarget add_guarded(ApiLoop& api_loop, ClientPort port, api::FrontEndFactory make);
+  void add_internal_port();
+  void add_access_observer();
   Result<> add_access_setup();
   void on_secured();
   // Passes waiting and later connections to the APIs, unless access control must be switched on first.
@@ -195,11 +203,15 @@ class MemberProcess {
   os::ConnectionCounts zookeeper_addresses_;  // connections per client address, over all API loops
   std::vector<std::shared_ptr<api::zookeeper::LoopHandle>> zookeeper_handles_;  // of each API loop
   MemberConsole console_{config_, loop_};
+  std::atomic<bool> is_serving_ = false;  // the gates are open
+  env::MetricPage client_ports_;
   std::vector<std::unique_ptr<ApiLoop>> api_loops_;
-  api::etcd::Server* first_etcd_ = nullptr;  // set and used on the first API loop only
-  api::consul::Server* registry_ = nullptr;  // set and used on the last API loop only
-  std::optional<Reloader> reloader_;         // likewise
-  os::Machine machine_;                      // after api_loops_, because its answers are posted to them
+  node::Client* first_zookeeper_client_ = nullptr;  // set and used on the first API loop only
+  node::Client* registry_client_ = nullptr;         // set and used on the last API loop only
+  api::etcd::Server* first_etcd_ = nullptr;         // set and used on the first API loop only
+  api::consul::Server* registry_ = nullptr;         // set and used on the last API loop only
+  std::optional<Reloader> reloader_;                // likewise
+  os::Machine machine_;                             // after api_loops_, because its answers are posted to them
   env::Metrics metrics_;
   std::vector<std::unique_ptr<env::Listener>> listeners_;  // the ports that never refuse
   api::RefusingPort etcd_port_{loop_, log_};
@@ -232,6 +244,7 @@ int MemberProcess::run(const BackupReader& read_backup) {
   for (const std::string& warning : loopback_warnings(config_)) log_.warn("{}", warning);
   metrics_.set_derived(std::bind_front(health::add_own_conditions, log_));
   metrics_.add(loop_, measure_version);
+  metrics_.add(loop_, [this](env::MetricPage& page) { page.add(client_ports_); });
   metrics_.add(loop_, [this](env::MetricPage& page) {
     if (members_file_) members_file_->measure(page);
   });
@@ -343,6 +356,8 @@ size_t MemberProcess::connections_per_loop(size_t usual) const {
 Result<> MemberProcess::serve_apis() {
   TRY(serve_etcd());
   TRY(serve_api("ZooKeeper", ClientPort::ZooKeeper, config_.zookeeper.listen, &MemberProcess::add_zookeeper));
+  if (const std::optional<env::Address>& address = config_.zookeeper.listen)
+    measure_client_port(config_, "ZooKeeper", *address, listeners_.back()->local().port, client_ports_);
   TRY(serve_metrics());
   TRY(fail_if(config_.consul.listen_required, "--consul-listen", serve_consul()));
   if (config_.consul.dns_listen) add_registry();
@@ -361,7 +376,13 @@ Result<> MemberProcess::serve_without_gates() {
   if (!config_.zookeeper.admin_listen) return {};
   // The AdminServer runs on one loop only.
   std::vector<env::AcceptTarget> admin;
-  admin.push_back(api::zookeeper::admin_target(zookeeper_handles_.front()));
+  env::AcceptTarget target = api::zookeeper::admin_target(zookeeper_handles_.front());
+  PortGuard guard(config_, ClientPort::AdminServer, *target.loop, log_);
+  admin.push_back({target.loop, [this, guard, pass = std::move(target.on_accept)](auto connection) mutable {
+                     const bool is_admitted =
+                         guard.admits(connection->peer(), first_zookeeper_client_->judge().enabled());
+                     if (is_admitted) pass(std::move(connection));
+                   }});
   const std::string where = TRY(listen(ClientPort::AdminServer, *config_.zookeeper.admin_listen, std::move(admin)));
   log_.info("ZooKeeper's AdminServer answers on {}", where);
   return {};
@@ -437,7 +458,7 @@ MemberProcess::Targets MemberProcess::add_etcd() {
       if (is_first) first_etcd_ = server.get();
       return server;
     };
-    targets.push_back(api_loop->add(node_->make_client(api_loop->loop()), std::move(make)));
+    targets.push_back(add_guarded(*api_loop, ClientPort::Etcd, std::move(make)));
   }
   return internal_port_.in_front_of(std::move(targets));
 }
@@ -463,11 +484,11 @@ MemberProcess::Targets MemberProcess::add_zookeeper() {
   Targets targets;
   for (size_t i = 0; i < api_loops_.size(); ++i) {
     options.options.secret = rng.next();
-    targets.push_back(api_loops_[i]->add(
-        node_->make_client(api_loops_[i]->loop()),
-        [options, handle = zookeeper_handles_[i], log = log_](env::Loop& loop, node::Client& client) {
-          return std::make_unique<api::zookeeper::ZooKeeperFrontEnd>(loop, client, options, *handle, log);
-        }));
+    auto make = [this, options, handle = zookeeper_handles_[i], i](env::Loop& loop, node::Client& client) {
+      if (i == 0) first_zookeeper_client_ = &client;
+      return std::make_unique<api::zookeeper::ZooKeeperFrontEnd>(loop, client, options, *handle, log_);
+    };
+    targets.push_back(add_guarded(*api_loops_[i], ClientPort::ZooKeeper, std::move(make)));
   }
   return targets;
 }
@@ -506,11 +527,12 @@ void MemberProcess::add_registry() {
     parts.process.measure = [this, &loop](auto done) { metrics_.gather(loop, std::move(done)); };
     auto server = std::make_unique<api::consul::Server>(loop, client, options, std::move(parts));
     registry_ = server.get();
+    registry_client_ = &client;
     console_.set_registry(*server);
     reloader_.emplace(config_, std::bind_front(&api::consul::Server::reconfigure, registry_), log);
     return server;
   };
-  registry_gate_ = api_loop.add(node_->make_client(api_loop.loop()), std::move(make));
+  registry_gate_ = add_guarded(api_loop, ClientPort::Consul, std::move(make));
 }
 
 // Runs on `home`, and so does `done`.
@@ -539,7 +561,9 @@ Result<> MemberProcess::serve_consul() {
     return local;
   };
   if (const std::optional<env::Address>& address = config_.consul.listen) {
-    console_.offer_address(ClientPort::Consul, *address, TRY(serve_at(*address)));
+    const env::Address local = TRY(serve_at(*address));
+    console_.offer_address(ClientPort::Consul, *address, local);
+    measure_client_port(config_, "Consul", *address, local.port, client_ports_);
   } else {
     served_.emplace_back("Consul on no port");
   }
@@ -574,14 +598,41 @@ Result<> MemberProcess::serve_dns() {
   return {};
 }
 
+env::AcceptTarget MemberProcess::add_guarded(ApiLoop& api_loop, ClientPort port, api::FrontEndFactory make) {
+  return api_loop.add(node_->make_client(api_loop.loop()), with_port_guard(config_, port, log_, std::move(make)));
+}
+
+// These connections do not wait until the member is ready, so that an agent can try another member at once.
+void MemberProcess::add_internal_port() {
+  env::Loop& loop = api_loops_.back()->loop();
+  auto accept = [this](std::unique_ptr<env::Connection> connection) {
+    if (registry_ != nullptr && registry_is_secured_) registry_->accept(std::move(connection));
+  };
+  auto admits = [this, guard = PortGuard(config_, ClientPort::Etcd, loop, log_)](const env::PeerInfo& peer) mutable {
+    return registry_is_secured_ && registry_ != nullptr && guard.admits(peer, registry_client_->judge().enabled());
+  };
+  internal_port_.set_registry({&loop, std::move(accept)}, std::move(admits));
+}
+
+// A member with --insecure-clients can switch access control off for the whole cluster. This member then starts again,
+// because that ends the connections of other machines in all APIs.
+void MemberProcess::add_access_observer() {
+  if (config_.guarded_ports.empty()) return;
+  const auto start_again = [this] {
+    if (stopping_) return;
+    waits_for_readmission_ = true;
+    begin_to_stop();
+  };
+  ApiLoop& api_loop = *api_loops_.front();
+  api_loop.add(node_->make_client(api_loop.loop()), [this, start_again](env::Loop& loop, node::Client& client) {
+    return make_access_observer(loop, client, is_serving_, log_, [this, start_again] { loop_.post(start_again); });
+  });
+}
+
 Result<> MemberProcess::start() {
   TRY(entrance_.check(*node_));
   make_api_loops();
-  // These connections do not wait until the member is ready, so that an agent can try another member at once.
-  internal_port_.set_registry({&api_loops_.back()->loop(), [this](std::unique_ptr<env::Connection> connection) {
-                                 if (registry_ != nullptr && registry_is_secured_)
-                                   registry_->accept(std::move(connection));
-                               }});
+  add_internal_port();
   token_exchange_.emplace(loop_, *node_, access_.options());
   node_->on_ready([this] { token_exchange_->start([this] { on_ready(); }); });
   node_->on_fatal([this](Error error) {
@@ -597,6 +648,7 @@ Result<> MemberProcess::start() {
   });
   console_.start(*node_, *api_loops_.back(), {metrics_, access_.options(), options_.client_memory});
   TRY(add_access_setup());
+  add_access_observer();
   TRY(serve_apis());
   if (is_secured_) open_registry();
   if (const std::string url = console_.url(); !url.empty()) log_.info("the console is at {}", url);
@@ -655,6 +707,7 @@ void MemberProcess::open_registry() {
 
 void MemberProcess::open_gates() {
   if (!is_secured_) return;
+  is_serving_ = true;
   for (const auto& api : api_loops_) api->open();
 }
 

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "foundation/base/result.h"
+#include "foundation/os/files/private_file.h"
 
 namespace witan::config {
 
@@ -46,6 +47,13 @@ Parsed<void> set_default_policy(std::optional<bool>& default_allow, std::string_
 Parsed<void> set_filled_text(std::string& into, std::string_view text) {
   if (text.empty()) return std::unexpected("the value is empty");
   into = text;
+  return {};
+}
+
+Parsed<void> set_secret_from_file(std::string& into, std::string_view path) {
+  Result<std::string> secret = os::read_secret_file(std::string(path));
+  if (!secret) return std::unexpected(std::move(secret.error().message));
+  into = *std::move(secret);
   return {};
 }
 

@@ -34,6 +34,8 @@ Parsed<void> set_auth_token(AccessConfig& config, std::string_view text);
 Parsed<void> set_default_policy(std::optional<bool>& default_allow, std::string_view text);
 // For paths and secrets.
 Parsed<void> set_filled_text(std::string& into, std::string_view text);
+// Stores the contents of the file `path`, which other users must not be able to read.
+Parsed<void> set_secret_from_file(std::string& into, std::string_view path);
 Parsed<void> set_user_limit(uint32_t& into, std::string_view text);
 
 }  // namespace witan::config

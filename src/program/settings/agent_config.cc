@@ -78,9 +78,13 @@ std::vector<Setting> make_agent_settings() {
                 "name of the datacenter, as on the members (default: theirs with --context, or else dc1)"),
       *find_setting("consul-definitions"),
       *find_setting("consul-default-token"),
+      *find_setting("consul-default-token-file"),
       *find_setting("token-persistence"),
       {"agent-token", "SECRET", "token that may write this machine's node, while access control is on (default: none)",
        [](Config& c, std::string_view t) { return set_filled_text(c.consul.options.acl.agent_token, t); }},
+      {"agent-token-file", "FILE", "file that contains the value of --agent-token (default: none)",
+       [](Config& c, std::string_view t) { return set_secret_from_file(c.consul.options.acl.agent_token, t); }},
+      *find_setting("insecure-clients"),
       with_help("dns-listen", "address for DNS queries, over UDP and TCP (default 127.0.0.1:8600)"),
   };
   out.insert(out.end(), guard_settings().begin(), guard_settings().end());

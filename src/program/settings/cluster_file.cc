@@ -18,6 +18,7 @@
 #include "foundation/base/text.h"
 #include "foundation/os/cluster_key.h"
 #include "foundation/os/files/credential_text.h"
+#include "foundation/os/files/private_file.h"
 #include "foundation/os/input_file.h"
 #include "foundation/wire/json.h"
 
@@ -150,7 +151,7 @@ Result<ClusterFile> read_cluster_file(const std::string& path) {
   const Result<std::string> bytes = os::read_whole_file(path, 1);
   Result<ClusterFile> file = bytes ? parse_cluster_file(*bytes) : bytes.error();
   if (!file) return fail(Code::Invalid, fmt::format("cannot use the cluster file {}: {}", path, file.error().message));
-  TRY(os::check_private(path));
+  TRY(os::check_private(path, "the key file"));
   return file;
 }
 

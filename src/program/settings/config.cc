@@ -341,6 +341,10 @@ constexpr Setting kSettings[] = {
      set_cluster_key_file},
     {"insecure-peers", "", "allow a peer address other than loopback without a cluster key (default false)",
      [](Config& c, std::string_view t) { return set_bool(c.insecure_peers, t); }},
+    {"insecure-clients", "",
+     "serve clients on other machines without access control, so that they can read and change all data (default: "
+     "false, but true for the ports that etcd, zookeeper and consul agent share with their originals)",
+     [](Config& c, std::string_view t) { return set_bool(c.insecure_clients, t); }},
     {"zookeeper-listen", "ADDRESS|off", "address for ZooKeeper clients (default 127.0.0.1:2181)",
      [](Config& c, std::string_view t) { return set_listen(c.zookeeper.listen, t); }},
     {"zookeeper-advertise", "ADDRESS",
@@ -433,8 +437,12 @@ constexpr Setting kSettings[] = {
      [](Config& c, std::string_view t) { return set_recursors(c.consul.options.dns, t); }},
     {"dns-token", "SECRET", "token with which DNS reads while access control is on (default: --consul-default-token)",
      [](Config& c, std::string_view t) { return set_filled_text(c.consul.options.acl.dns_token, t); }},
+    {"dns-token-file", "FILE", "file that contains the value of --dns-token (default: none)",
+     [](Config& c, std::string_view t) { return set_secret_from_file(c.consul.options.acl.dns_token, t); }},
     {"consul-default-token", "SECRET", "token for requests of Consul's clients that have none (default: none)",
      [](Config& c, std::string_view t) { return set_filled_text(c.consul.options.acl.default_token, t); }},
+    {"consul-default-token-file", "FILE", "file that contains the value of --consul-default-token (default: none)",
+     [](Config& c, std::string_view t) { return set_secret_from_file(c.consul.options.acl.default_token, t); }},
     {"token-persistence", "", "keep the tokens of /v1/agent/token in the data directory (default false)",
      [](Config& c, std::string_view t) { return set_bool(c.consul.options.acl.token_persistence, t); }},
     {"consul-default-policy", "allow|deny",
@@ -745,43 +753,38 @@ Result<> check(Config& config) {
 
 namespace {
 
-// Client ports have no authentication, so ports that other machines can reach cause a warning.
-void warn_of_open_ports(Config& config) {
-  const auto is_open = [&](ClientPort port, const env::Address& listen) {
-    return !is_loopback(listen) && !config.tls.demands_certificates(port, listen);
+// Sorts the client ports that other machines can reach without a certificate. A port of the replaced server stays
+// open, because its clients expect that, unless insecure-clients is set to false. Each other port needs access control.
+void guard_client_ports(Config& config) {
+  config.guarded_ports.clear();
+  if (config.insecure_clients) return;
+  const auto review = [&](ClientPort port, const std::optional<env::Address>& listen, bool is_of_original,
+                          std::string_view name = {}, std::string_view danger = {}) {
+    if (!listen || is_loopback(*listen) || config.tls.demands_certificates(port, *listen)) return;
+    if (!is_of_original || config.given.contains("insecure-clients")) {
+      config.guarded_ports.insert(port);
+    } else if (!danger.empty()) {
+      config.warnings.push_back(fmt::format(
+          "any host that reaches {}'s port {} can {}, unless access control is on: restrict the port to your own hosts",
+          name, listen->text(), danger));
+    }
   };
-  std::vector<env::Address> etcd_ports = config.etcd.more_listen;
-  if (config.etcd_listen) etcd_ports.push_back(*config.etcd_listen);
-  for (const env::Address& listen : etcd_ports) {
-    if (!is_open(ClientPort::Etcd, listen)) continue;
-    config.warnings.push_back(fmt::format(
-        "any host that reaches etcd's port {} can read and change all keys, also those that ZooKeeper's ACLs "
-        "protect, unless access control is on: restrict the port to your own hosts",
-        listen.text()));
-  }
-  std::vector<env::Address> consul_ports = config.consul.more_listen;
-  if (config.consul.listen) consul_ports.push_back(*config.consul.listen);
-  for (const env::Address& listen : consul_ports) {
-    if (!is_open(ClientPort::Consul, listen)) continue;
-    config.warnings.push_back(fmt::format(
-        "any host that reaches Consul's port {} can change the registry, and make the members probe any address: "
-        "restrict the port to your own hosts",
-        listen.text()));
-  }
-  // With a ZooKeeper configuration file there is no warning, because the replaced server was as open.
-  if (config.zookeeper.listen && !config.zookeeper.file && is_open(ClientPort::ZooKeeper, *config.zookeeper.listen)) {
-    config.warnings.push_back(fmt::format(
-        "any host that reaches ZooKeeper's port {} can use all nodes without an ACL: restrict the port to your own "
-        "hosts",
-        config.zookeeper.listen->text()));
-  }
+  constexpr std::string_view kAtEtcd = "read and change all keys";
+  constexpr std::string_view kAtConsul = "change the registry, and make the members probe any address";
+  review(ClientPort::Etcd, config.etcd_listen, config.etcd.is_command, "etcd", kAtEtcd);
+  for (const env::Address& more : config.etcd.more_listen) review(ClientPort::Etcd, more, true, "etcd", kAtEtcd);
+  review(ClientPort::Consul, config.consul.listen, config.consul.is_command, "Consul", kAtConsul);
+  for (const env::Address& more : config.consul.more_listen)
+    review(ClientPort::Consul, more, true, "Consul", kAtConsul);
+  // ZooKeeper's clients protect their znodes with ACLs, so its ports cause no warning.
+  review(ClientPort::ZooKeeper, config.zookeeper.listen, config.zookeeper.file.has_value());
+  review(ClientPort::AdminServer, config.zookeeper.admin_listen, config.zookeeper.file.has_value());
 }
 
 }  // namespace
 
 Result<> check_exposure(Config& config) {
-  const bool is_closed_from_start = config.cluster.file && config.cluster.file->founders != 0;
-  if (!is_closed_from_start) warn_of_open_ports(config);
+  guard_client_ports(config);
   std::vector<env::Address> ports = config.etcd.more_peer_listen;
   if (config.peer_listen) ports.push_back(*config.peer_listen);
   const auto open = std::ranges::find_if_not(ports, is_loopback);

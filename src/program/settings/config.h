@@ -102,6 +102,7 @@ struct ConsulConfig {
   std::string definitions_file;      // its services and checks are added to `options`; empty: none
   std::string definitions_dir;       // has further files of that kind; empty: none
   std::vector<std::string> watches;  // the JSON objects of Consul's `watches`
+  bool is_command = false;           // `consul agent`
 };
 
 // Further settings of the API for etcd clients.
@@ -169,6 +170,8 @@ struct Config {
   std::string cluster_key_file;                // empty: none
   std::string cluster_key;      // lines of such a file, from a cluster file, or from Consul's `encrypt` if it has none
   bool insecure_peers = false;  // allows a peer port without a key that other machines can reach
+  bool insecure_clients = false;       // serves other machines also without access control
+  std::set<ClientPort> guarded_ports;  // serve other machines only with access control; see check_exposure()
   TlsConfig tls;
   ClusterConfig cluster;
   EtcdConfig etcd;
@@ -233,7 +236,8 @@ Result<> check(Config& config);
 
 // Additional checks before a member serves: other machines must not reach its peer port without a cluster key. With a
 // configuration of ZooKeeper or etcd this is only a warning, because the replaced server had no such protection. Also
-// warns about client ports that other machines can reach.
+// sets `guarded_ports`: the client ports that other machines can reach without a certificate. The ports that the
+// commands `etcd`, `zookeeper` and `consul agent` share with their originals stay as open as the originals' ports.
 Result<> check_exposure(Config& config);
 
 }  // namespace witan::config

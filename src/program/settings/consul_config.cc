@@ -337,7 +337,7 @@ Result<> apply_agent_basics(Config& config, const AgentSettings& agent) {
   config.consul.listen_required = config.consul.dns_required = true;
   config.consul.options = agent.options;
   config.consul.options.always_store_settings = true;
-  config.consul.options.own_node = true;
+  config.consul.options.own_node = config.consul.is_command = true;
   config.console = agent.ui;
   if (!agent.server) config.consul.options.mesh.signs = true;  // as in Consul, the servers decide
   absl::AsciiStrToLower(&config.consul.options.primary_datacenter);

@@ -59,6 +59,8 @@ const Setting kFederationSettings[] = {
     {"replication-token", "SECRET",
      "token with the right acl:write in the primary datacenter, as from witan grant --admin (default: none)",
      [](Config& c, std::string_view t) { return set_filled_text(c.consul.options.acl.replication_token, t); }},
+    {"replication-token-file", "FILE", "file that contains the value of --replication-token (default: none)",
+     [](Config& c, std::string_view t) { return set_secret_from_file(c.consul.options.acl.replication_token, t); }},
     {"ca-key-file", "FILE",
      "key that encrypts the key of the mesh's authority, made by witan key; the same on all members (default: none)",
      [](Config& c, std::string_view t) { return set_filled_text(c.federation.ca_key_file, t); }},

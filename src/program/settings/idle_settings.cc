@@ -43,11 +43,12 @@ std::vector<IdleSettings> idle_settings_of(const Config& config) {
       {"zookeeper-sasl-super", !config.zookeeper.sasl_users && !config.zookeeper.kerberos,
        "without --zookeeper-sasl-users"},
       {"dns-alt-domain dns-node-ttl dns-service-ttl dns-negative-ttl dns-only-passing dns-enable-truncate "
-       "dns-udp-answer-limit dns-a-record-limit dns-recursors dns-token",
+       "dns-udp-answer-limit dns-a-record-limit dns-recursors dns-token dns-token-file",
        !config.consul.dns_listen, "while the DNS port is off"},
-      {"consul-definitions consul-default-token consul-min-session-ttl",
+      {"consul-definitions consul-default-token consul-default-token-file consul-min-session-ttl",
        !config.consul.listen && !config.consul.dns_listen, "while the ports for Consul and DNS are off"},
-      {"replication-token", config.consul.options.primary_datacenter.empty(), "without --primary-datacenter"},
+      {"replication-token replication-token-file", config.consul.options.primary_datacenter.empty(),
+       "without --primary-datacenter"},
       {"guard-share guard-window guard-limit", config.client_agent && config.client_agent->guarded_services.empty(),
        "without --guard-services"},
   };

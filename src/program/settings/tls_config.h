@@ -67,6 +67,7 @@ struct PeerTls {
   // other certificates would fall apart.
   bool only_common_name = false;  // for `allowed_names`
   os::ComparedHosts compared_hosts = os::ComparedHosts::None;
+  bool always_compares_hosts = false;        // `witan serve` does not start with a certificate that fails that rule
   std::vector<std::string> allowed_hosts{};  // as in os::TlsPolicy
   // For the connections that this member opens; empty: those of `files`.
   std::string outgoing_certificate{};

@@ -15,7 +15,7 @@ namespace {
 using auth::Resource;
 
 bool znode_allows(const View::Acls& acls, std::string_view key, const Clearance& clearance, uint32_t permission) {
-  if (clearance.manages_acls()) return true;
+  if (clearance.enforced() && clearance.manages_acls()) return true;
   const auto found = acls.find(key);
   const std::string_view principal = clearance.subject;
   return found == acls.end() || store::allows(found->second, {&principal, principal.empty() ? 0U : 1U}, permission);
@@ -90,6 +90,7 @@ Result<> Clearance::check(const auth::Need& need, const View& view) const {
 }
 
 bool EntryFilter::shows(std::string_view key) const {
+  if (!clearance_.enforced()) return znode_allows(acls_, key, clearance_, store::perm::kRead);
   if (!clearance_.limited()) return true;
   if (clearance_.manages_acls()) return clearance_.may_read(Resource::Entry, key.substr(root_size_));
   return (clearance_.may_read(Resource::Entry, key.substr(root_size_)) || clearance_.may_read(Resource::Key, key)) &&
@@ -97,9 +98,10 @@ bool EntryFilter::shows(std::string_view key) const {
 }
 
 void EntryFilter::skip_hidden(View::Keys::Cursor& cursor, std::string_view prefix) const {
-  if (!clearance_.limited() || cursor.size() == 0) return;
+  if (cursor.size() == 0) return;
   const auto reads_some = [&](Resource resource, std::string_view begin) {
-    return clearance_.rights->allows_some(resource, auth::Verb::Read, {begin, auth::end_of_prefix(begin)});
+    return !clearance_.limited() ||
+           clearance_.rights->allows_some(resource, auth::Verb::Read, {begin, auth::end_of_prefix(begin)});
   };
   if (!reads_some(Resource::Entry, prefix.substr(root_size_)) && !reads_some(Resource::Key, prefix))
     cursor.skip(prefix);

@@ -140,6 +140,14 @@ std::string obstacle_to_stop(const ClusterStatus& cluster, const MemberStatus& m
                                           cluster.voters(), working.size());
     return failing.empty() ? count : fmt::format("{}; not working: {}", count, fmt::join(failing, ", "));
   }
+  for (const auto& [api, port] : member.client_ports) {
+    // A member that reports no port may be of an earlier release.
+    const auto fails = [&api](const MemberStatus* one) {
+      return one->client_ports.contains(api) && !one->accepts_clients_of(api);
+    };
+    if (port.error.empty() && std::ranges::all_of(working, fails))
+      return fmt::format("no other voter accepts the clients of {}", api);
+  }
   // If the leader keeps running, its links are proven, because the working voters have received the entry `stored`.
   // Otherwise an election follows, which needs links between the remaining voters.
   const bool leader_stays = std::ranges::count(working, cluster.leader()) > 0;

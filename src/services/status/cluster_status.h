@@ -54,6 +54,12 @@ struct Trust {
   friend auto operator<=>(const Trust&, const Trust&) = default;
 };
 
+// A port of a member for the clients of ZooKeeper or Consul.
+struct ClientPort {
+  uint16_t number = 0;
+  std::string error{};  // why this machine cannot connect; empty if it can, or has not tried
+};
+
 // The addresses of servers of other clusters, by the hexadecimal ids of those clusters.
 using OtherClusters = std::map<std::string, std::set<std::string>>;
 
@@ -132,11 +138,15 @@ struct MemberStatus {
   std::set<std::string> lasting_warnings = {};       // the names of those that are raised
   // Other processes, such as "agent silent", and prepared queries, such as "query local_token".
   std::map<std::string, int64_t, std::less<>> counts = {};
+  std::map<std::string, ClientPort> client_ports = {};  // by the name of the API
 
   bool reports(std::string_view text) const { return std::ranges::count(errors, text) > 0; }
   bool votes() const { return listed && !learner; }
   bool answers() const { return error.empty(); }
   bool serves() const { return answers() && refusal.empty(); }
+  bool accepts_clients_of(const std::string& api) const {
+    return answers() && client_ports.contains(api) && client_ports.at(api).error.empty();
+  }
 };
 
 struct ClusterStatus {
@@ -189,7 +199,8 @@ std::string clock_text(int64_t ms);
 std::string hex_id(uint64_t id);
 
 // Returns the reason why it is unsafe to stop `member`. Returns an empty string if a quorum of other voters serves
-// reads, has the log up to the index `stored` on disk, and has a leader or can elect one.
+// reads, has the log up to the index `stored` on disk, and has a leader or can elect one. The member must
+// also not be the last one that accepts the clients of ZooKeeper or Consul while the ports of others fail.
 std::string obstacle_to_stop(const ClusterStatus& cluster, const MemberStatus& member, uint64_t stored);
 
 }  // namespace witan::health

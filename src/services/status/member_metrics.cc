@@ -250,6 +250,9 @@ void read_metrics(const MetricsAnswer& answer, MemberStatus& status) {
   status.clock_ms = clock_difference_ms(answer);
   status.stamps_ahead_s = whole_metric(page, "witan_timestamps_ahead_seconds").value_or(0);
   status.hold_left_s = whole_metric(page, "witan_restore_hold_seconds").value_or(0);
+  for (const Sample& port : samples_of(page, "witan_client_port")) {
+    if (port.value <= UINT16_MAX) status.client_ports[port.label("api")].number = static_cast<uint16_t>(port.value);
+  }
   status.backup_age_s = whole_metric(page, "witan_backup_age_seconds");
   if (const auto known = metric(page, "witan_backup_known")) status.backup_known = *known == 1;
   status.backup_is_download = metric(page, "witan_backup_unconfirmed") == 1;

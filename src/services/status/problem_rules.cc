@@ -45,6 +45,21 @@ Case with_leader(Case one, const ClusterStatus& cluster, const MemberStatus& mem
   return one;
 }
 
+// A port that fails while the same port of another member works is a fault of its member. If all ports of an API fail,
+// a firewall may keep out only the machine that asks.
+Cases failed_client_ports(const ClusterStatus& cluster, bool another_works) {
+  Cases cases;
+  for (const MemberStatus& member : cluster.members) {
+    for (const auto& [api, port] : member.client_ports) {
+      const auto works = [&api](const MemberStatus& one) { return one.accepts_clients_of(api); };
+      if (port.error.empty() || std::ranges::any_of(cluster.members, works) != another_works) continue;
+      cases.push_back({{name_of(member)}, {{"api", api}, {"port", std::to_string(port.number)}}});
+      if (another_works) cases.back().values["reason"] = port.error;
+    }
+  }
+  return cases;
+}
+
 // All members report the same alarms, so the result is a set.
 std::set<std::string> errors_where(const ClusterStatus& cluster, auto is_wanted) {
   std::set<std::string> errors;
@@ -164,6 +179,10 @@ Cases no_leader(const ClusterStatus& cluster) {
   }
   return cases;
 }
+
+Cases client_port_unreachable(const ClusterStatus& cluster) { return failed_client_ports(cluster, true); }
+
+Cases client_ports_unchecked(const ClusterStatus& cluster) { return failed_client_ports(cluster, false); }
 
 Cases reads_refused(const ClusterStatus& cluster) {
   Cases cases;

@@ -37,6 +37,8 @@ Cases member_stalled(const ClusterStatus& cluster);
 Cases follower_stalled(const ClusterStatus& cluster);
 Cases no_leader(const ClusterStatus& cluster);
 Cases reads_refused(const ClusterStatus& cluster);
+Cases client_port_unreachable(const ClusterStatus& cluster);
+Cases client_ports_unchecked(const ClusterStatus& cluster);
 Cases wrong_clock(const ClusterStatus& cluster);
 Cases datacenter_contradicted(const ClusterStatus& cluster);
 Cases alarm_nospace(const ClusterStatus& cluster);

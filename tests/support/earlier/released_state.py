@@ -4,14 +4,20 @@ Nothing depends on the date: history is not compacted by age, leases count from 
 """
 
 import base64
+import contextlib
 import json
+import re
 
+import consul_server
 import harness
 import zk_client as zk
+from clients.commands import run_witan
+from waiting import eventually
 
 DAY_MS = 86_400_000
 FLAGS = ("--auto-compaction=0", f"--zookeeper-max-session-ms={DAY_MS}", "--zookeeper-container-check-ms=200")
 USER = "bob:fixture"
+LEVEL_OF_BINDING_ACLS = 14
 CONSUL_READS = ("kv/?recurse", "session/list", "health/checks/web", "catalog/service/db", "agent/services")
 
 
@@ -78,9 +84,9 @@ def fill_registry(server, part):
         assert server.put(f"/v1/kv/{part}/{name}?acquire={session}", b"held").json
 
 
-def history(server, first, last):
+def history(server, first, last, *login):
     events = []
-    words = ("-w", "json", "watch", "--prefix", "", "--prev-kv", f"--rev={first}")
+    words = ("-w", "json", "watch", "--prefix", "", "--prev-kv", f"--rev={first}", *login)
     with harness.RunningCtl(server.endpoint, *words) as run:
         while not events or events[-1]["kv"]["mod_revision"] < last:
             events += json.loads(run.line(30))["Events"] or []
@@ -106,16 +112,36 @@ def without_new_fields(got, expected):
     return got
 
 
+@contextlib.contextmanager
+def as_root(server):
+    """Yields the flags with which etcdctl may read protected znodes, although access control stays off."""
+    def auth(*words, **options):
+        eventually(lambda: run_witan("auth", *words, "--endpoints", server.endpoint, **options).returncode == 0)
+
+    level = re.search(r"\nwitan_max_feature_level (\d+)", consul_server.call(server.endpoint, "GET", "/metrics").text)
+    if level is None or int(level[1]) < LEVEL_OF_BINDING_ACLS:
+        yield ()
+        return
+    auth("trial", "start")
+    auth("user", "add", "reader", "--role", "root", "--password-file", "-", stdin="fixture")
+    yield ("--user=reader:fixture",)
+    auth("user", "delete", "reader")
+    auth("trial", "stop")
+
+
 def dump(server, facts):
-    keys = ctl(server, "get", "", "--from-key")["kvs"]
+    with as_root(server) as login:
+        keys = ctl(server, "get", "", "--from-key", *login)["kvs"]
+        oldest = ctl(server, "get", "", "--from-key", "--rev", facts["compacted"], *login)["kvs"]
+        events = history(server, facts["compacted"] + 1, facts["revision"], *login)
     kept = sorted({key["lease"] for key in keys if b"/kept" in base64.b64decode(key["key"])})
     leases = [ctl(server, "lease", "timetolive", "--keys", f"{lease:x}") for lease in kept]
     with log_in(server) as connection:
         znodes = tree(connection, "/snap") | tree(connection, "/log") | tree(connection, "/zookeeper/quota")
     return {
-        "history": history(server, facts["compacted"] + 1, facts["revision"]),
+        "history": events,
         "keys": keys,
-        "oldest": ctl(server, "get", "", "--from-key", "--rev", facts["compacted"])["kvs"],
+        "oldest": oldest,
         "leases": [[lease["id"], lease["granted-ttl"], sorted(lease["keys"])] for lease in leases],
         "znodes": znodes,
     } | {path: server.get(f"/v1/{path}").json for path in CONSUL_READS if facts["consul"]}

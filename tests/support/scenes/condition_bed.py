@@ -46,6 +46,7 @@ class Bed:
         machine = next((one for one in self.members if one.name == name), None)
         if machine is None:
             (machine,) = self.network.add(name)
+            machine.variables["WITAN_INSECURE_CLIENTS"] = "true"
             self.members.append(machine)
         else:
             machine.stop()

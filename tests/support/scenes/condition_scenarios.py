@@ -83,6 +83,25 @@ def follower_does_not_reach_the_leader(bed):
     follower.run("nft delete table ip cut")
 
 
+@scenario("client_port_unreachable", "client_ports_unchecked")
+def firewall_blocks_the_port_of_zookeeper(bed):
+    first, second, third = members = bed.start(3)
+
+    def block(member):
+        chain = "chain in {\ntype filter hook input priority 0\ntcp dport 2181 reject with tcp reset\n}"
+        member.execute("nft", "--file", "-", stdin=f"table inet cut {{\n{chain}\n}}\n")
+
+    block(first)
+    yield "client_port_unreachable"
+    bed.operator.witan("member", "can-stop", third.name)
+    block(second)
+    assert "accepts the clients of ZooKeeper" in bed.operator.witan("member", "can-stop", third.name, code=3)
+    block(third)
+    yield "client_ports_unchecked"
+    for member in members:
+        member.run("nft delete table inet cut")
+
+
 @scenario("member_stalled")
 def large_entries_do_not_arrive(bed):
     bed.start(3)
@@ -433,6 +452,15 @@ def own_certificates_are_bad(bed):
     shutil.copy(authority.key("n1"), authority.key("old"))
     yield "peer_port_unprotected"
     bed.start_by_hand(flags)
+
+
+@scenario("remote_clients_rejected")
+def open_server_listens_beyond_loopback(bed):
+    bed.asker = bed.start_by_hand("--insecure-clients=false")
+    yield "remote_clients_rejected"
+    bed.asker.run(f"echo secret | witan auth user add root --password-file - {' '.join(bed.words)}")
+    bed.asker.witan("auth", "enable", *bed.words)
+    bed.words += ["--user", "root:secret"]
 
 
 @scenario("settings_not_stored", "root_password_reset", "access_trial")

@@ -53,7 +53,10 @@ class InternalPort::Sorter final : public env::Connection, private env::Connecti
     env::PeerInfo peer = peer_;
     peer.alpn = kind_ == Kind::Peer && port_.is_member(peer) ? kPeerProtocol : kInternalProtocol;
     auto moved = move_connection(std::move(socket_), {.from = &loop_, .to = registry.loop}, std::move(peer), rest);
-    registry.loop->post([&registry, moved = std::move(moved)]() mutable { registry.on_accept(std::move(moved)); });
+    registry.loop->post([&port = port_, kind = kind_, moved = std::move(moved)]() mutable {
+      const bool is_admitted = kind == Kind::Peer || !port.admits_client_ || port.admits_client_(moved->peer());
+      if (is_admitted) port.registry_.on_accept(std::move(moved));
+    });
     owner_->on_closed("the connection is for the registry");
   }
 

@@ -25,7 +25,11 @@ class InternalPort {
 
   // Must be called before the first connection with the preface, which is closed otherwise. No loop of a target may be
   // destroyed before the connections that the registry has received.
-  void set_registry(env::AcceptTarget registry) { registry_ = std::move(registry); }
+  // `admits_client` runs on the loop of the registry, for each connection from a port for clients. Null admits all.
+  void set_registry(env::AcceptTarget registry, Function<bool(const env::PeerInfo&)> admits_client = nullptr) {
+    registry_ = std::move(registry);
+    admits_client_ = std::move(admits_client);
+  }
   // Returns targets for Network::listen() that pass all other connections to `owners`.
   std::vector<env::AcceptTarget> in_front_of(std::vector<env::AcceptTarget> owners, Kind kind = Kind::Client);
 
@@ -36,6 +40,7 @@ class InternalPort {
 
   const std::string member_name_;
   env::AcceptTarget registry_;
+  Function<bool(const env::PeerInfo&)> admits_client_;
 };
 
 // The network of the members, whose listeners have an InternalPort in front of their targets.

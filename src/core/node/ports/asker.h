@@ -46,10 +46,10 @@ class Asker {
   const Sender& sender() const { return sender_; }
 
   bool may_read(const store::Store& store, std::span<const store::KeyRange> ranges, store::Revision since) const {
-    return test(store, [&](const store::Permit& permit) {
-      return std::ranges::all_of(
-          ranges, [&](const store::KeyRange& range) { return permit.allows_past({range.begin, range.end}, since); });
-    });
+    const std::string_view subject = subject_;
+    const store::Permit permit = store.permit({&subject, 1}, now_);
+    return std::ranges::all_of(
+        ranges, [&](const store::KeyRange& range) { return permit.allows_past({range.begin, range.end}, since); });
   }
   bool may_renew(const store::Store& store, store::LeaseId lease) const {
     return test(store, [&](const store::Permit& permit) { return permit.is_user() && permit.may_use(lease); });

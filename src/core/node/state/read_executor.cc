@@ -38,8 +38,7 @@ void ReadExecutor::execute(const store::Store& store, ClientId client, ReadReque
   CHECK(command.has_value(), "a read of this member cannot be decoded: {}", command.error().message);
   request.begun = loop_.now();
   prefixes_.add(request.begun, env::prefix_of(first_key_of(command->body)), 0);
-  if (store.access()->settings.enabled &&
-      !store.permit(command->header.principals, time_.now(loop_)).allows(command->header, command->body)) {
+  if (!store.permit(command->header.principals, time_.now(loop_)).allows(command->header, command->body)) {
     return answer(client, std::move(request),
                   {.revision = store.revision(), .failure = {.reason = store::Reason::PermissionDenied}});
   }

@@ -14,6 +14,7 @@
 
 #include "foundation/base/text.h"
 #include "foundation/env/address.h"
+#include "foundation/os/files/private_file.h"
 #include "foundation/os/files/replace_file.h"
 #include "foundation/os/input_file.h"
 
@@ -134,6 +135,8 @@ Result<Context> Contexts::read(const std::string& reference) const {
                             reference));
   }
   CredentialText text = TRY(read_context_file(path));
+  const bool has_secret = !text.get("password").empty() || !text.get("token").empty() || !text.keys.empty();
+  if (has_secret) TRY(check_private(path, "the context"));
   return Context{reference, path, std::move(text)};
 }
 

@@ -45,6 +45,7 @@ Result<> GrantFiles::prepare_context() {
   const bool replaces = TRY(would_replace_file(names_.context));
   if (!replaces) return {};
   const Result<os::Context> old = os::Contexts::of_process().read(os::absolute_path(names_.context));
+  if (!old && old.error().code == Code::Refused) return old.error();
   if (old && old->text.get("user") == names_.user) {
     // The authority identifies a cluster whose addresses have changed. A file `cacert` may serve several clusters.
     const bool shares_authority =

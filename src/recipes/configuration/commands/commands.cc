@@ -56,6 +56,10 @@ std::vector<Parameter> config_follow_parameters() {
            .kind = Parameter::Kind::Name,
            .help = "the name of this follower in pushes and in the status (default HOST:PID)",
            .value = "ID"},
+          {.name = "--mode",
+           .kind = Parameter::Kind::Name,
+           .help = "the octal mode of FILE (default: an existing file keeps its mode, and a new file gets 600)",
+           .value = "MODE"},
           config_duration_flag("--limit", "how long each COMMAND may run (default 10s)", 1),
           config_duration_flag("--ttl", "pushes wait this long for this follower after it died (default 10s)", 1000),
           kKeepTrying};

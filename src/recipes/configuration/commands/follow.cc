@@ -1,4 +1,6 @@
 // `witan config follow`.
+#include <sys/stat.h>
+
 #include <condition_variable>
 #include <memory>
 #include <mutex>
@@ -9,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "client/library/boot_clock.h"
+#include "foundation/base/text.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
@@ -27,12 +30,23 @@ namespace {
 constexpr Duration kFollowTick = seconds(1);  // between two comparisons of the file with its version
 constexpr size_t kFollowedFileMiB = configuration::kMaxVersionBytes >> 20;
 
+// Returns nothing without --mode.
+Result<std::optional<mode_t>> followed_file_mode(const Arguments& arguments) {
+  if (!arguments.has("--mode")) return std::nullopt;
+  const std::optional<mode_t> mode = whole_text_as<mode_t>(arguments.text("--mode"), 8);
+  if (mode && *mode <= ACCESSPERMS && (*mode & S_IRUSR) != 0) return mode;
+  return fail(Code::Invalid, "--mode: expected an octal mode with which the owner can read, such as 640");
+}
+
 // The file and the commands of one follower. The threads of the library share this object with the main thread.
 class FollowedFile {
  public:
-  FollowedFile(const ClientCommand& command, const Arguments& arguments)
-      : name_(arguments.text("NAME")), path_(arguments.text("FILE")), json_(command.json),
-        file_(path_, !arguments.text("--reload").empty()), hooks_(arguments, file_.file()) {}
+  // Without `mode`, an existing file keeps its mode, and a new file is private, because a configuration may have
+  // secrets.
+  FollowedFile(const ClientCommand& command, const Arguments& arguments, std::optional<mode_t> mode)
+      : name_(arguments.text("NAME")), path_(arguments.text("FILE")), json_(command.json), mode_(mode),
+        file_(path_, !arguments.text("--reload").empty(), mode.value_or(S_IRUSR | S_IWUSR)),
+        hooks_(arguments, file_.file()) {}
 
   // Starts to follow. `self` must point to this object. Error: the file cannot be replaced.
   Result<> start(const std::shared_ptr<FollowedFile>& self, const Session& session, std::string id);
@@ -49,10 +63,13 @@ class FollowedFile {
   // Writes the file and runs the reload as far as needed, and reports the outcome to the terminal and the cluster.
   // Requires mutex_ and a version.
   void apply();
+  // Gives --mode to a file that had another mode before, or from which the umask has taken bits.
+  Result<> set_mode() const;
 
   const std::string name_;
   const std::string path_;
   const bool json_;
+  const std::optional<mode_t> mode_;
   ReloadedFile file_;
   FollowerHooks hooks_;
 
@@ -66,6 +83,7 @@ class FollowedFile {
 
 Result<> FollowedFile::start(const std::shared_ptr<FollowedFile>& self, const Session& session, std::string id) {
   TRY(file_.file().check());
+  TRY(set_mode());
   file_.file().remove_abandoned_drafts();
   library::FileFollower follower;
   follower.options.program = std::move(id);
@@ -106,6 +124,7 @@ void FollowedFile::apply() {
   const Result<> previous = outcome_;
   const bool changes = file_.differs(*bytes_);
   outcome_ = changes ? file_.write(*bytes_) : Result<>();
+  if (outcome_) outcome_ = set_mode();
   if (outcome_) outcome_ = file_.reload([this] { return hooks_.reload(version_); });
   if (!outcome_) {
     if (outcome_ == previous) return;
@@ -116,6 +135,13 @@ void FollowedFile::apply() {
   if (!previous) config_->clear_failure();
   print_now(json_ ? wire::JsonObject().bytes("file", path_).field("version", version_).field("changed", changes).line()
                   : fmt::format("{} has version {}\n", one_line_of(path_), version_));
+}
+
+Result<> FollowedFile::set_mode() const {
+  struct stat facts{};
+  if (!mode_ || ::stat(path_.c_str(), &facts) != 0 || (facts.st_mode & ALLPERMS) == *mode_) return {};
+  if (::chmod(path_.c_str(), *mode_) == 0) return {};
+  return fail(Code::Io, fmt::format("cannot set the mode of {}: {}", path_, os::last_file_error().message));
 }
 
 void FollowedFile::stop() {
@@ -139,8 +165,10 @@ int config_follow(const Client& client, const ClientCommand& command, const Argu
   if (auto keys = configuration::Keys::of(arguments.text("NAME")); !keys) {
     return fail_with(command, kTask, keys.error());
   }
+  const Result<std::optional<mode_t>> mode = followed_file_mode(arguments);
+  if (!mode) return fail_with(command, kTask, mode.error());
   SignalQueue signals;
-  const auto file = std::make_shared<FollowedFile>(command, arguments);
+  const auto file = std::make_shared<FollowedFile>(command, arguments, *mode);
   const Session session(client, arguments.duration("--ttl", seconds(10)));
   const Result<> started = file->start(file, session, arguments.text("--id"));
   if (!started) return fail_with(command, kTask, started.error());
