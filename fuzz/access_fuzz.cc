@@ -76,7 +76,8 @@ void apply_part(Store& store, std::string_view part) {
   const Reason reason =
       store.apply(store.applied_index() + 1, {.body = AccessChange{bytes}}, true).reply.failure.reason;
   const bool is_valid = (store.level() >= kFeatureOfLogins || !auth::uses_logins(*change)) &&
-                        (store.level() >= kFeatureOfGrants || !auth::uses_grants(change->put));
+                        (store.level() >= kFeatureOfGrants || !auth::uses_grants(change->put)) &&
+                        (store.level() >= kFeatureOfGrantOwners || !auth::uses_previous_credentials(change->put));
   CHECK(is_valid == (reason == Reason::None || reason == Reason::QuotaExceeded), "a change is misjudged");
 }
 
@@ -103,8 +104,8 @@ void run(std::string_view input, uint32_t feature_level) {
 }  // namespace witan::store
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  for (const uint32_t level :
-       {witan::store::kFeatureOfAccess, witan::store::kFeatureOfLogins, witan::store::kFeatureOfGrants}) {
+  for (const uint32_t level : {witan::store::kFeatureOfAccess, witan::store::kFeatureOfLogins,
+                               witan::store::kFeatureOfGrants, witan::store::kFeatureOfGrantOwners}) {
     witan::store::run({reinterpret_cast<const char*>(data), size}, level);
   }
   return 0;

@@ -22,7 +22,7 @@ def agent(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def app(recommended):
-    return Granted(recommended.grant("app", "--write=/consul/k", "--write=/consul/limit", "--sessions",
+    return Granted(recommended.grant("app", "--write=/consul/k*", "--write=/consul/limit*", "--sessions",
                                      "--register=web", "--register=db", "--discover=*"))
 
 

@@ -326,7 +326,8 @@ def test_old_primary_is_reported_after_a_promotion_and_its_grants_end_in_the_new
         assert warning not in one.operator.witan("status") + two.operator.witan("status")
         restart(two, one, "--primary-datacenter dc2")
         eventually(lambda: all(warning in each.operator.witan("status") for each in (one, two)))
-        assert "the earlier token of dns has ended" in two.operator.run("witan grant dns --dns")
+        assert "has a token but no user" in two.operator.run("witan grant dns --dns", 1)
+        two.operator.run("witan grant dns --dns --renew")
 
         replication = two.grant("back", "--admin").field("token")
         restart(one, two, f"--primary-datacenter dc2 --replication-token {replication}")

@@ -31,7 +31,7 @@ def listed(server, *flags):
 
 
 def test_full_prefix_refuses_the_growth_of_each_api(recommended):
-    app = recommended.grant("app", "--write", "/consul/shop")
+    app = recommended.grant("app", "--write", "/consul/shop*")
     assert app.consul("PUT", "/v1/kv/shop/a", "1").json
     recommended.operator.witan("quota", "set", "/consul/shop/", "--keys", "1", "--bytes", "1KiB")
     with app.etcd() as etcd, app.zookeeper() as zookeeper:

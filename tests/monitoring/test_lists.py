@@ -63,7 +63,7 @@ def test_commands_console_and_metrics_agree_before_and_after_a_repair(tmp_path):
 
 
 def test_locks_of_all_three_apis_have_their_oldest_client_as_holder(recommended):
-    prefixes = (f"--write=/{name}" for name in ("lock/", "leader", "group/", "zk/", "consul/job"))
+    prefixes = (f"--write=/{name}" for name in ("lock/", "leader*", "group/", "zk/", "consul/job"))
     operator, app = recommended.operator, recommended.grant("app", *prefixes, "--sessions")
     with app.etcd() as etcd, app.zookeeper() as zookeeper:
         for lease in (0xB, 0xA, 0xC):

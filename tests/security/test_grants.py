@@ -154,30 +154,74 @@ def test_token_loses_its_access_with_its_user(recommended):
     assert "would keep root's rights" in operator.run("witan auth user revoke hr root", 1)
     operator.run("witan auth user delete hr")
     assert status() == 403
-    assert "all rights of root" in operator.run("witan grant hr --read /hr/ --file second.context")
-    operator.run("witan auth user delete hr && witan grant hr --revoke && witan grant hr --file third.context")
+    assert "the role hr exists already" in operator.run("witan grant hr --read /hr/ --file second.context", 1)
+    assert "the policy hr exists already" in operator.run("witan auth role delete hr && witan grant hr", 1)
+    operator.run("witan grant hr --revoke && witan grant hr --file third.context")
     operator.run("witan put /other 1 --context third.context", 1)
 
 
-def test_token_of_a_grant_from_an_earlier_level_ends_with_its_user(make_recommended):
+def test_grant_below_the_latest_levels_gives_no_more_and_ends_with_its_user(make_recommended):
     cluster = make_recommended(1, "--max-feature-level 11")
-    app = cluster.grant("old", "--write", "/consul/")
-    assert app.consul("PUT", "/v1/kv/a", "1").status == 200
-    cluster.operator.run("witan auth user delete old")
-    assert app.consul("PUT", "/v1/kv/a", "1").status == 403
+    for flags in ("--sessions", "--discover db"):
+        assert "needs feature level 14" in cluster.operator.run(f"witan grant new {flags}", 1)
+    for name, end in (("old", "delete"), ("changed", "passwd")):
+        app = cluster.grant(name, "--write", "/consul/")
+        assert app.consul("PUT", "/v1/kv/a", "1").status == 200
+        assert "needs feature level 14" in cluster.operator.run(f"witan grant {name} --renew --keep-old", 1)
+        cluster.operator.witan("auth", "user", end, name, stdin="another")
+        assert app.consul("PUT", "/v1/kv/a", "1").status == 403
 
 
-def test_grant_names_the_others_who_get_its_rights(make_recommended):
+def test_grant_gives_no_right_to_another_holder_of_its_records(make_recommended):
     operator = make_recommended().operator
     operator.run("witan auth role add lms && for user in lms alice; do witan auth user add $user --no-password "
                  "--role lms; done && witan consul acl policy create -name lms -rules ''")
     anonymous = "/v1/acl/token/00000000-0000-0000-0000-000000000002"
     assert operator.consul("PUT", anonymous, {"Policies": [{"Name": "lms"}]}).status == 200
-    assert "root's rights to every caller without credentials" in operator.run("witan grant lms --admin", 1)
-    output = operator.run("witan grant lms --write /grades/ --sessions")
-    for warning in ("the user alice has", "every caller without credentials has", "need --renew"):
-        assert warning in output
+    assert "every caller without credentials also has" in operator.run("witan grant lms --admin --renew", 1)
+    assert "the user alice also has" in operator.run("witan grant lms --write /grades/", 1)
+    assert "add --renew" in operator.run("witan grant lms --sessions", 1)
+    operator.run("witan grant lms --revoke && witan auth role show lms && witan consul acl policy read -name lms")
     assert "warning" not in operator.run("witan grant own --sessions && witan grant own --sessions --write /own/")
+
+
+def test_kept_credentials_work_on_open_connections_until_they_are_revoked(recommended):
+    operator, old = recommended.operator, recommended.grant("roll", "--write", "/consul/roll/", *CERTIFIED)
+    etcd, connections = old.etcd(), [zookeeper(old, login) for login in ZOOKEEPER_LOGINS]
+    assert "stay valid until" in operator.witan("grant", "roll", "--renew", "--keep-old", *CERTIFIED)
+    new, late = recommended.application("roll", "roll2"), old.etcd()
+    for zk in connections + [zookeeper(app, login) for app in (old, new) for login in ZOOKEEPER_LOGINS]:
+        zk.ensure_path("/consul/roll")
+        zk.set("/consul/roll", b"1")
+        zk.stop()
+    for client in (etcd, late):
+        client.put(b"/consul/roll/a")
+    assert "still valid" in operator.witan("auth", "user", "show", "roll")
+    assert "--revoke-old" in operator.witan("grant", "roll", "--renew", "--keep-old", code=1)
+
+    operator.witan("grant", "roll", "--revoke-old")
+    for client in (etcd, late):
+        assert client.refusal("Put", key=b"/consul/roll/a")[1] == "etcdserver: invalid auth token"
+    assert "has newer credentials" in old.witan("get", "/consul/roll/a", *by_certificate(old), code=1)
+    new.witan("get", "/consul/roll/a", *by_certificate(new))
+    assert "still valid" not in operator.witan("auth", "user", "show", "roll")
+
+
+def test_rule_for_nodes_keeps_consuls_meaning_for_the_sessions_of_a_grant(recommended):
+    def token_with(name, rules):
+        rules = 'session_prefix "" { policy = "write" }' + rules
+        operator.consul("PUT", "/v1/acl/policy", {"Name": name, "Rules": rules})
+        token = operator.consul("PUT", "/v1/acl/token", {"Policies": [{"Name": name}]}).json
+        return {"X-Consul-Token": token["SecretID"]}
+
+    operator, app = recommended.operator, recommended.grant("holder", "--sessions")
+    session = app.consul("PUT", "/v1/session/create", {"TTL": "60s"}).json["ID"]
+    (info,) = app.consul("GET", f"/v1/session/info/{session}").json
+    denied = token_with("but-one-node", f'\nsession "{info["Node"]}" {{ policy = "deny" }}')
+    assert app.https(CONSUL_PORT, "PUT", "/v1/session/create", {}, denied).status == 403
+    assert app.https(CONSUL_PORT, "PUT", f"/v1/session/destroy/{session}", None, denied).status == 403
+    assert app.https(CONSUL_PORT, "PUT", f"/v1/session/destroy/{session}", None, token_with("all-nodes", "")).json
+    assert app.consul("GET", f"/v1/session/info/{session}").json == []
 
 
 def test_large_lease_of_another_user_needs_the_right_on_each_of_its_keys(recommended):
@@ -198,8 +242,9 @@ def test_backup_and_compaction_need_no_further_right(recommended):
     revision = compactor.etcd().call("Put", key=b"compact_rev_key").header.revision
     assert saver.etcd().refusal("Compact", revision=revision)[1] == "etcdserver: permission denied"
     compactor.etcd().call("Compact", revision=revision)
-    for machine in (saver, compactor):
+    for name, machine, right in (("saver", saver, "may take backups"), ("compactor", compactor, "may compact")):
         assert "lacks" in machine.witan("get", "/any", code=1)
+        assert right in recommended.operator.witan("auth", "user", "show", name)
     recommended.operator.witan("auth", "user", "revoke", "saver", "witan:backup")
     for machine in (saver, compactor):
         assert "lacks the role witan:backup" in machine.witan("backup", "other.db", code=1)

@@ -46,7 +46,7 @@ Result<> log_in(const CallPtr& call) {
         access.audit({"console", "login", subject.value_or(""), call->visitor.remote, user, subject ? Done : failure});
         if (is_wrong) return call->finish(fail(Code::Invalid, "the name or the password is wrong"));
         if (!subject) return call->finish(std::unexpected(subject.error()));
-        const std::optional<std::string> token = access.issue_token(user);
+        const std::optional<std::string> token = access.issue_token(*subject);
         if (!token)
           return call->finish(fail(Code::Unavailable, "this member cannot sign tokens: log in at another one"));
         call->out.field("token", *token);

@@ -1,4 +1,5 @@
 #include "api/console/holders.h"
+#include "services/discovery/session_owner.h"
 
 #include <algorithm>
 #include <utility>
@@ -77,7 +78,8 @@ bool may_end(const Visitor& visitor, store::LeaseKind kind) {
 
 bool may_end(const Visitor& visitor, const discovery::Session& session) {
   if (visitor.rights->is_root()) return true;
-  return visitor.is_consul_client && visitor.rights->allows(auth::Resource::Session, auth::Verb::Write, session.node);
+  const std::string& name = discovery::controlling_name(session, *visitor.rights);
+  return visitor.is_consul_client && visitor.rights->allows(auth::Resource::Session, auth::Verb::Write, name);
 }
 
 }  // namespace witan::console

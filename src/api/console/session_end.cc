@@ -8,6 +8,7 @@
 #include "api/console/holders.h"
 #include "foundation/base/text.h"
 #include "services/discovery/entries.h"
+#include "services/discovery/session_owner.h"
 
 namespace witan::console {
 namespace {
@@ -43,7 +44,9 @@ Result<> destroy_session(const CallPtr& call, const std::string& id) {
     discovery::Author& author = draft.author();
     author.subject = visitor.subject;
     author.requester = visitor.requester;
-    author.needs.push_back({.resource = auth::Resource::Session, .verb = auth::Verb::Write, .name = session->node});
+    author.needs.push_back({.resource = auth::Resource::Session,
+                            .verb = auth::Verb::Write,
+                            .name = discovery::controlling_name(*session, *visitor.rights)});
     discovery::end_session(draft, id);
     return {};
   };

@@ -10,6 +10,7 @@
 #include "foundation/base/planted.h"
 #include "services/discovery/entries.h"
 #include "services/discovery/registration.h"
+#include "services/discovery/session_owner.h"
 
 namespace witan::api::consul {
 namespace {
@@ -85,6 +86,7 @@ Result<Reply> create_session(const Request& request, Draft& draft) {
   const std::string own_node = agent_node(draft.view(), request.caller).name;
   const registry::Texts checks = session.checks();
   session.node = node_of_session(session, request, draft.view());
+  if (request.clearance.limited()) session.owner = discovery::session_owner_of(*request.clearance.rights);
   if (!request.holder_address.empty()) {
     session.subject = request.clearance.subject.substr(0, store::LeaseHolder::kMaxSubject);
     session.address = request.holder_address.substr(0, store::LeaseHolder::kMaxAddress);

@@ -25,9 +25,12 @@ constexpr size_t kMinIssuedPassword = 32;
 constexpr size_t kCredentialIdBytes = 16;
 
 Result<> check_issue(Service& service, const witanpb::IssueRequest& request) {
-  if (const uint32_t level = service.client().view().feature_level; level < store::kFeatureOfGrants) {
-    return fail(Code::Refused, fmt::format("issued credentials need feature level {}, and the cluster has level {}",
-                                           store::kFeatureOfGrants, level));
+  const uint32_t level = service.client().view().feature_level;
+  const bool concerns_previous = request.keep_previous() || request.revoke_previous();
+  if (const uint32_t needed = concerns_previous ? store::kFeatureOfGrantOwners : store::kFeatureOfGrants;
+      level < needed) {
+    return fail(Code::Refused,
+                fmt::format("issued credentials need feature level {}, and the cluster has level {}", needed, level));
   }
   if (!request.password().empty() && request.password().size() < kMinIssuedPassword) {
     return fail(Code::Invalid, fmt::format("an issued password has at least {} random characters", kMinIssuedPassword));
@@ -37,15 +40,25 @@ Result<> check_issue(Service& service, const witanpb::IssueRequest& request) {
 
 // `hash` is that of the request's password. Without a password, the user must exist, and keeps its credentials.
 Result<auth::User> issued_user(Service& service, const auth::Tables& tables, const witanpb::IssueRequest& request,
-                               const std::string& hash) {
+                               const std::string& hash, auth::Change& change) {
   const uint32_t revision = tables.revision + 1;
   const auth::User* const before = tables.user(request.user());
   if (before == nullptr && hash.empty()) return refuse_with(Error::UserNotFound).error();
   if (before != nullptr && request.only_new()) return refuse_with(Error::UserExists).error();
   auth::User user = before != nullptr ? *before : auth::User{.name = request.user(), .created = revision};
   for (const std::string& role : request.roles()) TRY(give_role(service, tables, user, role));
+  // A user has at most two sets of credentials. The older set may still be in use, so it does not end unasked.
+  if (request.keep_previous() && user.has_previous()) {
+    return fail(Code::Invalid, "the user still has previous credentials: revoke those first");
+  }
+  if (request.revoke_previous() || !hash.empty())
+    revoke_previous_credentials(service.access().options(), tables, user, change);
   if (!hash.empty()) {
     user.set_password(hash, revision);
+    if (request.keep_previous() && before != nullptr) {
+      user.previous = {before->password, before->credentials, before->sasl_secret, before->credential_id,
+                       request.previous_token()};
+    }
     user.sasl_secret = auth::sasl_secret_of({user.name, request.password()});
     user.token = request.token();  // the accessor, and not the secret
   }
@@ -58,13 +71,27 @@ void commit_issue(Service& service, CallKey call, const witanpb::IssueRequest& r
   // The id comes from the plan, because the tables may already have a later one when the answer is sent.
   const auto response = std::make_shared<witanpb::IssueResponse>();
   auto plan = [&service, request, hash, response](const auth::Tables& tables, auth::Change& change) -> Result<> {
-    auth::User user = TRY(issued_user(service, tables, request, hash));
+    auth::User user = TRY(issued_user(service, tables, request, hash, change));
     response->set_credential_id(user.credential_id);
     return_role_to_token(service.access().options(), tables, user, change);
     change.put.users.push_back(std::move(user));
     return {};
   };
   change_tables(service, call, std::move(plan), [response](Service& at, CallKey key) { at.reply(key, *response); });
+}
+
+// Answers a request without a user. Only an administrator, or the user itself, learns about a described user.
+void describe_issued(Service& service, CallKey call, const std::string& name) {
+  witanpb::IssueResponse response;
+  response.set_feature_level(service.client().view().feature_level);
+  if (name.empty()) return service.reply(call, response);
+  const auto is_own = [name](const auth::User& caller) { return caller.name == name; };
+  read_tables(service, call, is_own, [&service, call, name, response](const auth::Tables& tables) mutable {
+    const auth::User* const user = tables.user(name);
+    response.set_has_token(user != nullptr && !user->token.empty());
+    response.set_has_previous(user != nullptr && user->has_previous());
+    service.reply(call, response);
+  });
 }
 
 }  // namespace
@@ -74,8 +101,7 @@ void access_issue(Service& service, CallKey call, std::string_view message) {
   if (!service.parse(call, message, request)) return;
   if (const Result<> valid = check_issue(service, request); !valid)
     return service.fail(call, status_of_access(valid.error()));
-  const bool only_asks_for_support = request.user().empty();
-  if (only_asks_for_support) return service.reply(call, witanpb::IssueResponse());
+  if (request.user().empty()) return describe_issued(service, call, request.described_user());
   if (request.password().empty()) return commit_issue(service, call, request, "");
   const auto on_hash = [&service, call, request](const Result<std::string>& hash) {
     hash ? commit_issue(service, call, request, *hash) : service.fail(call, status_of_access(hash.error()));

@@ -140,7 +140,7 @@ void answer_login(Service& service, CallKey call, const AccessControl::Login& lo
     const auth::User* const user = service.access().judge().tables().user(name);
     return service.fail(call, user != nullptr && user->password.empty() ? Error::NoPasswordUser : Error::AuthFailed);
   }
-  const std::optional<std::string> token = service.access().issue_token(name);
+  const std::optional<std::string> token = service.access().issue_token(*subject);
   if (!token) return on_trial ? postpone_login(service, call, login) : service.fail(call, Error::VerifyOnly);
   etcdserverpb::AuthenticateResponse response;
   fill(*response.mutable_header(), service.header());

@@ -79,9 +79,10 @@ void auth_user_change_password(Service& service, CallKey call, std::string_view 
   if (!service.parse(call, message, request)) return;
   with_hash(service, call, request, [&service, call, name = request.name()](std::string hash) {
     change_user(service, call, name,
-                [hash = std::move(hash)](const auth::Tables& tables, auth::User& user, auth::Change&) {
-                  user.set_password(hash, tables.revision + 1);
-                  return Result<>();
+                [&service, hash = std::move(hash)](const auth::Tables& tables, auth::User& user, auth::Change& change) {
+                  revoke_previous_credentials(service.access().options(), tables, user, change);
+                  user.set_password(hash, change.next_revision());
+                  return replace_token(service.access(), tables, user, change);
                 });
   });
 }
@@ -94,7 +95,7 @@ void auth_user_delete(Service& service, CallKey call, std::string_view message) 
         if (tables.settings.enabled && name == auth::kRoot) return refuse_with(Error::InvalidAuthManagement);
         if (tables.user(name) == nullptr) return refuse_with(Error::UserNotFound);
         change.removed_users.push_back(name);
-        if (const auth::Token* const token = token_of_grant(service.access().options(), tables, *tables.user(name)))
+        for (const auth::Token* const token : tokens_of_grant(service.access().options(), tables, *tables.user(name)))
           change.removed_tokens.push_back(token->accessor);
         return {};
       });
@@ -126,7 +127,7 @@ void auth_user_revoke_role(Service& service, CallKey call, std::string_view mess
                   "the user would keep root's rights through the token of its grant: end the grant with `witan grant "
                   "NAME --revoke`, and then grant the other rights again");
     }
-    if (const auth::Token* const token = token_of_grant(service.access().options(), tables, user))
+    for (const auth::Token* const token : tokens_of_grant(service.access().options(), tables, user))
       take_role_from_token(*token, role, change);
     std::erase(user.roles, role);
     return {};

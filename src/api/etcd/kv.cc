@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "api/etcd/check_status.h"
 #include "api/etcd/delete_guard.h"
 #include "api/etcd/encode.h"
 #include "api/etcd/handlers.h"
@@ -58,6 +59,13 @@ std::string times_field(WallTime now, const store::RangeResult& result) {
   return field;
 }
 
+// May add a principal to `caller`. Other reads pay only for one comparison of a prefix.
+template <class Read>
+CheckStatusFilter filter_for(Service& service, CallKey call, const Read& read, node::Caller& caller) {
+  if (!service.access().enabled() || !CheckStatusFilter::applies_to(read)) return {};
+  return {service.access().standing(service.transport().subject(call)).rights, caller};
+}
+
 }  // namespace
 
 void kv_range(Service& service, CallKey call, std::string_view message) {
@@ -67,13 +75,16 @@ void kv_range(Service& service, CallKey call, std::string_view message) {
     return service.fail(call, Error::NotSupportedForLearner);
   }
   if (const auto error = check(request)) return service.fail(call, *error);
+  const store::Range range = lower(request);
+  node::Caller caller = service.caller(call);
+  CheckStatusFilter filter = filter_for(service, call, range, caller);
   service.client().read(
-      service.caller(call), lower(request), consistency_of(request.serializable),
-      {.wanted = service.transport().wanted(call), .placed = {}},
-      [&service, call, keys_only = request.keys_only, with_times = request.with_times,
+      caller, range, consistency_of(request.serializable), {.wanted = service.transport().wanted(call), .placed = {}},
+      [&service, call, filter = std::move(filter), keys_only = request.keys_only, with_times = request.with_times,
        with_restored = request.with_restored](node::Answer<node::Done> answer) {
         if (service.settle(call, answer) == nullptr) return;
         auto& result = std::get<store::RangeResult>(answer->reply.result);
+        filter.apply(result);
         const Header header = service.header(result.revision, answer->term);
         std::string extensions = with_times ? times_field(service.access().now(), result) : std::string();
         if (with_restored) FieldWriter(extensions).sint(1001, service.client().view().restored.value);
@@ -131,10 +142,15 @@ void kv_txn(Service& service, CallKey call, std::string_view message) {
               std::move(std::get<store::TxnResult>(done.reply.result)), std::move(shape), limits, done.memory);
   };
   if (is_read_only(request)) {
-    service.client().read(service.caller(call), std::move(txn), consistency_of(is_serializable(request)),
+    node::Caller caller = service.caller(call);
+    CheckStatusFilter filter = filter_for(service, call, txn, caller);
+    service.client().read(caller, std::move(txn), consistency_of(is_serializable(request)),
                           {.wanted = service.transport().wanted(call), .placed = {}},
-                          [&service, call, reply, shape = shape_of(request)](node::Answer<node::Done> answer) mutable {
-                            if (service.settle(call, answer) != nullptr) reply(*answer, std::move(shape));
+                          [&service, call, reply, filter = std::move(filter),
+                           shape = shape_of(request)](node::Answer<node::Done> answer) mutable {
+                            if (service.settle(call, answer) == nullptr) return;
+                            filter.apply(std::get<store::TxnResult>(answer->reply.result));
+                            reply(*answer, std::move(shape));
                           });
     return;
   }

@@ -14,8 +14,6 @@ auth::Token& edit_token(const auth::Token& token, auth::Change& change) {
   return edited;
 }
 
-}  // namespace
-
 const auth::Token* token_of_grant(const AccessOptions& options, const auth::Tables& tables, const auth::User& user) {
   const auth::Token* const linked = user.token.empty() ? nullptr : tables.token(user.token);
   // A secondary datacenter must not change a global token, because the next replication would undo the change.
@@ -31,26 +29,66 @@ const auth::Token* token_of_grant(const AccessOptions& options, const auth::Tabl
   return token->roles.empty() || std::ranges::count(user.roles, user.name) > 0 ? &*token : nullptr;
 }
 
+const auth::Token* previous_token_of(const AccessOptions& options, const auth::Tables& tables, const auth::User& user) {
+  const auth::Token* const token = user.previous.token.empty() ? nullptr : tables.token(user.previous.token);
+  return token != nullptr && (token->local || !options.copies_global_tokens) ? token : nullptr;
+}
+
+}  // namespace
+
+std::vector<const auth::Token*> tokens_of_grant(const AccessOptions& options, const auth::Tables& tables,
+                                                const auth::User& user) {
+  std::vector tokens = {token_of_grant(options, tables, user), previous_token_of(options, tables, user)};
+  std::erase(tokens, nullptr);
+  return tokens;
+}
+
+void revoke_previous_credentials(const AccessOptions& options, const auth::Tables& tables, auth::User& user,
+                                 auth::Change& change) {
+  if (const auth::Token* const token = previous_token_of(options, tables, user))
+    change.removed_tokens.push_back(token->accessor);
+  user.previous = {};
+}
+
+// The accessor changes too, because open streams and blocking queries know their caller by the accessor.
+Result<> replace_token(AccessControl& access, const auth::Tables& tables, auth::User& user, auth::Change& change) {
+  const auth::Token* const token = token_of_grant(access.options(), tables, user);
+  if (token == nullptr) {
+    if (user.token.empty() || tables.token(user.token) == nullptr) return {};
+    return fail(Code::Invalid,
+                "the user's token would stay valid, because the primary datacenter manages that token: delete the "
+                "token there first");
+  }
+  change.removed_tokens.push_back(token->accessor);
+  auth::Token& next = edit_token(*token, change);
+  next.accessor = access.new_id();
+  next.secret = access.new_id();
+  next.created = change.next_revision();
+  next.created_at_ms = access.now().ms;
+  if (!user.token.empty()) user.token = next.accessor;
+  return {};
+}
+
 void take_role_from_token(const auth::Token& token, const std::string& role, auth::Change& change) {
   if (std::ranges::count(token.roles, role) > 0) std::erase(edit_token(token, change).roles, role);
 }
 
 void return_role_to_token(const AccessOptions& options, const auth::Tables& tables, const auth::User& user,
                           auth::Change& change) {
-  const auth::Token* const token = token_of_grant(options, tables, user);
-  if (token == nullptr) return;
-  // The role of a local grant is NAME@DATACENTER.
-  const auto is_own = [&](const std::string& role) {
-    return token->local ? role.starts_with(user.name + '@') : role == user.name;
-  };
-  const auto own = std::ranges::find_if(user.roles, is_own);
-  if (own == user.roles.end() || std::ranges::count(token->roles, *own) > 0) return;
   const auth::User* const before = tables.user(user.name);
-  const bool role_is_back = before != nullptr && std::ranges::count(before->roles, *own) == 0;
-  if (!role_is_back) return;
-  auth::Token& edited = edit_token(*token, change);
-  edited.roles.push_back(*own);
-  std::ranges::sort(edited.roles);
+  if (before == nullptr) return;
+  for (const auth::Token* const token : tokens_of_grant(options, tables, user)) {
+    // The role of a local grant is NAME@DATACENTER.
+    const auto is_own = [&](const std::string& role) {
+      return token->local ? role.starts_with(user.name + '@') : role == user.name;
+    };
+    const auto own = std::ranges::find_if(user.roles, is_own);
+    const bool role_is_back = own != user.roles.end() && !std::ranges::contains(before->roles, *own);
+    if (!role_is_back || std::ranges::contains(token->roles, *own)) continue;
+    auth::Token& edited = edit_token(*token, change);
+    edited.roles.push_back(*own);
+    std::ranges::sort(edited.roles);
+  }
 }
 
 }  // namespace witan::api::etcd

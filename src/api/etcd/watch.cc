@@ -6,9 +6,11 @@
 #include <google/protobuf/unknown_field_set.h>
 
 #include "api/etcd/callers.h"
+#include "api/etcd/check_status.h"
 #include "api/etcd/handlers.h"
 #include "api/etcd/lower.h"
 #include "api/etcd/watch_stream.h"
+#include "core/auth/check_status.h"
 #include "core/serving/access/trial_rounds.h"
 #include "core/store/acl.h"
 #include "core/store/feature_level.h"
@@ -61,6 +63,20 @@ bool hides_nothing(const etcdserverpb::WatchCreateRequest& request) {
 
 bool may_read_all(const auth::Standing& caller, const store::KeyRange& range) {
   return caller.rights->allows(auth::Resource::Key, auth::Verb::Read, auth::Names{range.begin, range.end});
+}
+
+// A part of a watch may also cover health checks of which the caller gets only the status.
+bool may_read_part(const auth::Standing& caller, const store::KeyRange& part) {
+  return may_read_all(caller, part) || auth::may_read_check_status(*caller.rights, {part.begin, part.end});
+}
+
+// The event has an encoding of its own, because other watchers get the whole check.
+EncodedEvent status_event(const EventRef& event, bool with_previous) {
+  const store::Change& change = event.get();
+  const store::Change shown{
+      change.key, CheckStatusFilter::status_of(change.key, with_previous ? change.before : store::VersionRef()),
+      CheckStatusFilter::status_of(change.key, change.after)};
+  return {shown, event.revision(), with_previous};
 }
 
 // The hub has a copy of the range.
@@ -195,7 +211,7 @@ bool WatchStream::may_watch(const auth::Standing& caller, const store::KeyRange&
                             std::span<const store::KeyRange> parts) const {
   if (has_invalid_token()) return false;
   if (may_read_all(caller, range)) return true;
-  return !parts.empty() && std::ranges::all_of(parts, [&](const auto& part) { return may_read_all(caller, part); });
+  return !parts.empty() && std::ranges::all_of(parts, [&](const auto& part) { return may_read_part(caller, part); });
 }
 
 std::string WatchStream::deny(const store::KeyRange& range) {
@@ -215,7 +231,7 @@ size_t WatchStream::try_watcher(const auth::TriedCaller& caller, const Watcher& 
   const auth::Standing later = access.standing_if_enabled(caller.subject);
   size_t findings = 0;
   for (const store::KeyRange& range : watcher.parts.empty() ? std::vector{watcher.range} : watcher.parts) {
-    if (may_read_all(later, range)) continue;
+    if (watcher.parts.empty() ? may_read_all(later, range) : may_read_part(later, range)) continue;
     access.note_missing(caller, auth::missing_right(auth::Resource::Key, auth::Verb::Read, {range.begin, range.end}));
     ++findings;
   }
@@ -354,8 +370,12 @@ void WatchStream::catch_up() {
     watcher->state = State::Reading;
     reading_ = true;
     node::HistoryRequest request{.ranges = {watcher->range}, .from = watcher->next, .max_batches = kCatchUpRevisions};
-    if (watcher->only_parts) request.ranges = watcher->parts;
-    service_.client().history(service_.caller(call_), std::move(request),
+    node::Caller caller = service_.caller(call_);
+    if (watcher->only_parts) {
+      request.ranges = watcher->parts;
+      caller.principals.push_back(auth::kCheckStatusReader);  // send_response() reduces the checks
+    }
+    service_.client().history(caller, std::move(request),
                               [&service = service_, call = call_, serial = watcher->serial](const auto& answer) {
                                 auto* self = static_cast<WatchStream*>(service.transport().handler(call));
                                 if (self != nullptr) self->on_history(serial, answer);
@@ -495,7 +515,14 @@ void WatchStream::send_response(const Watcher& watcher, std::span<const EventRef
   if (more) fields.uint(7, 1);
   Chain message;
   message.append(front);
-  for (const EventRef& ref : events) ref.events->event(ref.change, watcher.previous).append_to(message);
+  const auth::RightsPtr rights = watcher.only_parts ? standing().rights : nullptr;
+  for (const EventRef& ref : events) {
+    if (rights != nullptr && CheckStatusFilter::hides(*rights, ref.get().key)) {
+      status_event(ref, watcher.previous).append_to(message);
+    } else {
+      ref.events->event(ref.change, watcher.previous).append_to(message);
+    }
+  }
   service_.transport().send(call_, std::move(message));
 }
 

@@ -165,13 +165,15 @@ std::optional<std::string> DigestMd5::check(const Directives& given, const auth:
   };
   const auth::User* const granted = tables.user(user);
   const std::string own_secret = auth::sasl_secret_of({user, password, service_.host});
-  const std::string granted_secret = granted == nullptr ? "" : granted->sasl_secret;
+  const bool is_previous = granted != nullptr && proves(granted->previous.sasl_secret);
+  std::string granted_secret;
+  if (granted != nullptr) granted_secret = is_previous ? granted->previous.sasl_secret : granted->sasl_secret;
   const bool is_own = proves(own_secret) && known != users_.passwords.end();
   const bool is_granted = proves(granted_secret);
   const auto proof = digest_of(given, "", is_own ? own_secret : granted_secret);
   claimed_user_ = user;
   if (!proof || (!is_own && !is_granted)) return std::nullopt;
-  if (!is_own) granted_credentials_ = granted->credentials;
+  if (!is_own) granted_credentials_ = is_previous ? granted->previous.credentials : granted->credentials;
   user_ = std::move(user);
   step_ = Step::Done;
   return "rspauth=" + *proof;

@@ -22,19 +22,14 @@ constexpr std::string_view kHashedSecret = "hashed-secret:";
 constexpr size_t kMaxCachedIntervals = 500'000;
 constexpr size_t kMaxCachedSubjects = 100'000;
 
-// Returns the revision of the password: 7 for "user:7:alice".
-uint32_t credentials_of(std::string_view subject) {
-  uint32_t credentials = 0;
-  std::from_chars(subject.data() + kUserScheme.size(), subject.data() + subject.size(), credentials);
-  return credentials;
-}
-
-// True if the credentials behind the subject are still those of its user.
+// True if the user still accepts the credentials behind the subject.
 bool is_current(std::string_view subject, const User& user) {
-  if (subject.starts_with(kCertifiedScheme))
-    return !user.credential_id.empty() && subject == certified_subject(user.name, user.credential_id);
+  const auto carries = [&](const std::string& id) {
+    return !id.empty() && subject == certified_subject(user.name, id);
+  };
+  if (subject.starts_with(kCertifiedScheme)) return carries(user.credential_id) || carries(user.previous.credential_id);
   const uint32_t credentials = credentials_of(subject);
-  return credentials == 0 || credentials == user.credentials;
+  return credentials == 0 || user.accepts_password_of(credentials);
 }
 
 void add_read_all(std::vector<Rule>& rules, Resource resource) {
@@ -115,6 +110,12 @@ std::string_view user_of(std::string_view subject) {
 
 std::string_view accessor_of(std::string_view subject) {
   return subject.starts_with(kTokenScheme) ? subject.substr(kTokenScheme.size()) : std::string_view();
+}
+
+uint32_t credentials_of(std::string_view subject) {
+  uint32_t credentials = 0;
+  std::from_chars(subject.data() + kUserScheme.size(), subject.data() + subject.size(), credentials);
+  return credentials;
 }
 
 std::string_view subject_of(std::span<const std::string_view> principals) {

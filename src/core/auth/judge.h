@@ -33,6 +33,8 @@ std::string token_subject(std::string_view accessor);
 // Empty if the subject is of another kind.
 std::string_view user_of(std::string_view subject);
 std::string_view accessor_of(std::string_view subject);
+// The revision of the password: 7 for "user:7:alice". Requires the subject of a user.
+uint32_t credentials_of(std::string_view subject);
 // Returns the subject among the principals of a command, which also include the identities for ZooKeeper's ACLs.
 // "member:" and "super:" have precedence; otherwise the last user or token counts.
 std::string_view subject_of(std::span<const std::string_view> principals);

@@ -60,6 +60,11 @@ struct TablesFormat : MessageFormat {
     v.field(6, m.sasl_secret);
     v.field(7, m.credential_id);
     v.field(8, m.token);
+    v.field(9, m.previous.password);
+    v.field(10, m.previous.credentials);
+    v.field(11, m.previous.sasl_secret);
+    v.field(12, m.previous.credential_id);
+    v.field(13, m.previous.token);
   }
   static void fields(auto& v, Is<Role> auto& m) {
     v.field(1, m.name);
@@ -157,6 +162,7 @@ void User::set_password(std::string hash, uint32_t revision) {
   credentials = revision;
   sasl_secret.clear();
   credential_id.clear();
+  previous = {};
 }
 
 const User* Tables::user(std::string_view name) const { return find_row(users, &User::name, name); }
@@ -181,6 +187,10 @@ bool uses_grants(const Tables& tables) {
   return std::ranges::any_of(tables.users, [](const User& user) {
     return !user.sasl_secret.empty() || !user.credential_id.empty() || !user.token.empty();
   });
+}
+
+bool uses_previous_credentials(const Tables& tables) {
+  return std::ranges::any_of(tables.users, [](const User& user) { return user.previous != PreviousCredentials(); });
 }
 
 bool is_maintenance_role(const Tables& tables, std::string_view role) {

@@ -94,6 +94,17 @@ struct Links {
   friend bool operator==(const Links&, const Links&) = default;
 };
 
+// The credentials that a renewal has replaced, but has left valid (core C6a). The fields are those of User.
+struct PreviousCredentials {
+  std::string password;
+  uint32_t credentials = 0;  // 0: the user has no previous credentials
+  std::string sasl_secret;
+  std::string credential_id;
+  std::string token;
+
+  friend bool operator==(const PreviousCredentials&, const PreviousCredentials&) = default;
+};
+
 // `created` and `modified` are revisions of the tables. A change creates at most one user or token, so `created` also
 // identifies the owner of leases and limits.
 struct User {
@@ -107,8 +118,14 @@ struct User {
   std::string sasl_secret{};    // see sasl_secret_of(); as good as the password for DIGEST-MD5
   std::string credential_id{};  // random; the certificates that carry this id are valid
   std::string token{};          // the accessor of a token, whose Links also apply to the user
+  PreviousCredentials previous{};
 
-  // Ends the logins, the SASL secret and the certificates of the former password.
+  bool has_previous() const { return previous.credentials != 0; }
+  // True if the password of this revision is the current or the previous one.
+  bool accepts_password_of(uint32_t revision) const {
+    return revision == credentials || (has_previous() && revision == previous.credentials);
+  }
+  // Ends the logins, the SASL secrets and the certificates of all former passwords. Tokens are records of their own.
   void set_password(std::string hash, uint32_t revision);
 };
 
@@ -214,6 +231,8 @@ bool uses_logins(const Tables& tables);
 bool uses_logins(const Change& change);
 // True if a field is set that needs store::kFeatureOfGrants.
 bool uses_grants(const Tables& tables);
+// True if a field is set that needs store::kFeatureOfGrantOwners.
+bool uses_previous_credentials(const Tables& tables);
 // True for kBackupRole and kCompactRole, unless a record has the name.
 bool is_maintenance_role(const Tables& tables, std::string_view role);
 

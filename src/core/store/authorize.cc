@@ -15,6 +15,7 @@
 #include <type_traits>
 #include <variant>
 
+#include "core/auth/check_status.h"
 #include "core/store/acl.h"
 #include "core/store/state.h"
 
@@ -162,7 +163,11 @@ bool Permit::allows(Verb verb, const KeyRangeView& range) const {
   }
   if (rights()->is_root()) return true;
   if (!rights()->allows(Resource::Key, verb, auth::Names{range.begin, range.end, range.single})) {
-    return overlook(verb, range);
+    // A trial does not know the API's principals, and assumes that the program asks as the library does.
+    const bool reads_status = missing_ != nullptr || std::ranges::contains(principals_, auth::kCheckStatusReader);
+    const bool gets_status = verb == Verb::Read && reads_status &&
+                             auth::may_read_check_status(*rights(), {range.begin, range.end, range.single});
+    if (!gets_status) return overlook(verb, range);
   }
   if (is_only_for_root(state_, verb, range)) return overlook(auth::kMissingRoot, range);
   return acls_allow(verb, range) || overlook(auth::kMissingAcl, range);

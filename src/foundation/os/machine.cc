@@ -13,6 +13,7 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
@@ -52,11 +53,20 @@ Duration processor_time() {
 
 WallTime wall_time() { return {std::chrono::system_clock::now().time_since_epoch() / milliseconds(1)}; }
 
+namespace {
+
+std::atomic<size_t> open_files_before_raise = 0;
+
+}  // namespace
+
+size_t original_open_files() { return open_files_before_raise; }
+
 size_t raise_open_files() {
   rlimit limit{};
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return 1024;  // the usual limit on Linux
   if (limit.rlim_cur < limit.rlim_max) {
     const rlimit wanted{.rlim_cur = limit.rlim_max, .rlim_max = limit.rlim_max};
+    open_files_before_raise = limit.rlim_cur;
     if (setrlimit(RLIMIT_NOFILE, &wanted) == 0) limit = wanted;
   }
   return limit.rlim_cur;

@@ -29,6 +29,8 @@ WallTime wall_time();
 
 // Raises the soft limit of open files to the hard limit, and returns the limit that now holds.
 size_t raise_open_files();
+// The soft limit from before raise_open_files(); 0 if the limit was not raised.
+size_t original_open_files();
 
 // Names of the host and the user. A name that the system does not have is empty.
 struct Host {

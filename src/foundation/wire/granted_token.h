@@ -13,6 +13,8 @@ inline constexpr std::string_view kGrantDescription = "witan grant ";
 // A templated policy whose variable is the text of its rules. A local token of a secondary datacenter gets its rules
 // this way, because only the primary datacenter stores policies.
 inline constexpr std::string_view kOwnRulesTemplate = "witan/rules";
+// The rule `session "grant:ROLE"` gives the right on the sessions of one grant (services/discovery/session_owner.h).
+inline constexpr std::string_view kSessionOwnerPrefix = "grant:";
 
 // Returns the name of the grant to which a token of Consul's API belongs; empty if there is none. The members' field
 // GrantedTo comes first, because an operator can edit the description. Only the description marks the token of a grant

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <absl/strings/ascii.h>
+
 #include "services/discovery/registration.h"
 #include "services/discovery/service_health.h"
 
@@ -28,6 +30,18 @@ std::string local_address_of(const registry::Check& check, const registry::Catal
   if (!is_from_membership && !check.node_address.empty() && discovery::has_secrets(check.probe))
     return check.node_address;
   return node->address;
+}
+
+// The addresses that the check's instance and node announce.
+registry::Texts own_hosts_of(const registry::Check& check, const registry::Catalog& catalog) {
+  registry::Texts hosts = {check.node_address};
+  if (const registry::NodePtr node = catalog.node(check.node)) hosts.push_back(node->address);
+  if (const registry::ServicePtr service = catalog.service(check.node, check.service_id)) {
+    hosts.push_back(service->address);
+    for (const auto& [tag, address] : service->tagged_addresses) hosts.push_back(address.host);
+  }
+  for (std::string& host : hosts) absl::AsciiStrToLower(&host);
+  return hosts;
 }
 
 }  // namespace
@@ -152,6 +166,9 @@ ProbeRequest CheckRunner::request_of(const registry::Check& check) const {
   ProbeRequest request{.probe = check.probe};
   const std::string address = local_address_of(check, view.catalog());
   if (address != view.options().address && !view.options().client_agent) request.localhost = address;
+  // The writer of a private node writes keys, and could leave out the mark.
+  const bool is_confined = check.probe.own_host_only || check.node.contains(registry::kPrivateNodeMark);
+  if (is_confined && !view.options().client_agent) request.hosts = own_hosts_of(check, view.catalog());
   if (check.probe.kind == registry::CheckKind::Script) request.command = scripts_.at(check.source.key);
   return request;
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "foundation/base/function.h"
@@ -13,6 +14,8 @@ struct ProbeRequest {
   registry::Probe probe;    // of the kind Http, Tcp, Grpc or Script; any client may have written its fields
   std::string localhost;    // replaces "localhost" and loopback addresses in the target; empty: they stay
   registry::Texts command;  // of a script, from the member's own configuration
+  // The only hosts that the probe may reach besides "localhost", in lower case, also after a redirect; nullopt: all.
+  std::optional<registry::Texts> hosts{};
 };
 
 struct ProbeResult {

@@ -128,6 +128,12 @@ class NetworkProbe : public TimedProbe, protected env::ConnectionHandler {
     const std::string& name = probe().tls_server_name;
     if (with_tls) tls = {name.empty() ? address.host : name, !probe().tls_skip_verify, std::move(protocol)};
     const bool is_local = address.is_loopback() || address.is_wildcard();
+    const std::optional<registry::Texts>& hosts = setup_.request.hosts;
+    if (!is_local && hosts && !std::ranges::contains(*hosts, absl::AsciiStrToLower(address.host))) {
+      return abort({Code::Refused, fmt::format("not probed, because {} is no address of this instance: use the "
+                                               "registered address or localhost",
+                                               address.host)});
+    }
     if (is_local && !setup_.request.localhost.empty()) address.host = setup_.request.localhost;
     connection_ = nullptr;
     dialing_ = fmt::format("dial tcp {}: ", address.text());

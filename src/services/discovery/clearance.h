@@ -73,6 +73,7 @@ struct Author {
   std::vector<auth::Need> needs;
   uint32_t max_leases = 0;  // see store::LeaseGrant::max_owned
   node::Requester requester{};
+  bool own_hosts_only = false;  // see registry::Probe::own_host_only
 };
 
 }  // namespace witan::discovery

@@ -39,7 +39,8 @@ Result<> put_record(Draft& draft, const std::string& key, const std::string& val
   return {};
 }
 
-Result<> put_check_record(Draft& draft, const registry::Check& check) {
+Result<> put_check_record(Draft& draft, registry::Check check) {
+  if (draft.author().own_hosts_only && check.probe.uses_network()) check.probe.own_host_only = true;
   const CheckSeal& seal = draft.view().seal();
   if (seal.active && seal.secret.empty() && has_secrets(check.probe)) draft.await_secret();
   return put_record(draft, key_of(check), seal.value_of(check));

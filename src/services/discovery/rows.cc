@@ -34,7 +34,7 @@ std::string encode(const Session& session) {
   wire::JsonWriter out;
   out.open('{').optional("name", session.name).field("node", session.node).optional("ttl", session.ttl);
   out.optional("node_checks", session.node_checks).optional("service_checks", session.service_checks);
-  out.optional("subject", session.subject).optional("address", session.address);
+  out.optional("subject", session.subject).optional("address", session.address).optional("owner", session.owner);
   return finish_with(out, session.release);
 }
 
@@ -57,7 +57,8 @@ SessionPtr decode_session(registry::Source source, std::string_view value) {
                   .service_checks = in["service_checks"].texts(),
                   .source = std::move(source),
                   .subject = in["subject"].text(),
-                  .address = in["address"].text()};
+                  .address = in["address"].text(),
+                  .owner = in["owner"].text()};
   if (!document.check() || !session.within_limits()) return nullptr;
   if (session.id.empty() || session_key(session.id) != session.source.key) return nullptr;
   return std::make_shared<const Session>(std::move(session));

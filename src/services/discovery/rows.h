@@ -51,6 +51,7 @@ struct Session {
   // The client that has created the session, as in store::LeaseHolder. A session without a TTL has no lease for them.
   std::string subject{};
   std::string address{};
+  std::string owner{};  // see session_owner.h; empty: none
 
   // The ids of both lists.
   registry::Texts checks() const;

@@ -72,6 +72,7 @@ void write_probe(JsonWriter& out, const Probe& probe) {
   out.optional("successes_before_passing", probe.successes_before_passing);
   out.optional("failures_before_warning", probe.failures_before_warning);
   out.optional("failures_before_critical", probe.failures_before_critical);
+  out.optional("own_host_only", probe.own_host_only);
   if (probe.headers.empty()) return;
   out.key("headers").open('{');
   for (const auto& [name, values] : probe.headers) out.field(name, values);
@@ -96,6 +97,7 @@ Result<Probe> read_probe(Json in) {
               .failures_before_warning = in["failures_before_warning"].number<uint32_t>(),
               .failures_before_critical = in["failures_before_critical"].number<uint32_t>(),
               .max_output = in["max_output"].number<uint32_t>()};
+  probe.own_host_only = in["own_host_only"].flag();
   if (in["sealed"].is_text()) probe.sealed = in["sealed"].text();
   for (const auto& [name, values] : in["headers"].fields()) probe.headers.emplace(name, values.texts());
   if (probe.uses_network() && probe.target.empty()) return fail(Code::Invalid, "the check has no target");

@@ -129,8 +129,9 @@ struct Probe {
   uint32_t successes_before_passing = 0;
   uint32_t failures_before_warning = 0;
   uint32_t failures_before_critical = 0;
-  uint32_t max_output = 0;  // 0: kMaxOutput
-  std::string sealed;       // encrypted secrets that the other fields lack, in base64
+  uint32_t max_output = 0;     // 0: kMaxOutput
+  std::string sealed;          // encrypted secrets that the other fields lack, in base64
+  bool own_host_only = false;  // a grant has registered the check, so members probe only the hosts of its instance
 
   // True if any member can run the probe.
   bool uses_network() const { return kind == CheckKind::Http || kind == CheckKind::Tcp || kind == CheckKind::Grpc; }

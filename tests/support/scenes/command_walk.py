@@ -160,7 +160,8 @@ class Walk:
             held = self.rights.setdefault((side, name), {})
             held[prefix] = "rw" if "--write" in flags else held.get(prefix, "r")
             key = self.rng.choice(self.keys)
-            wanted = max((right for covered, right in held.items() if key.startswith(covered)), default="")
+            wanted = max((right for covered, right in held.items() if key.startswith(covered.rstrip("/") + "/")),
+                         default="")
             assert self.access_of(file, key) == wanted, f"rights: {key} with {held}"
 
         named = "" if "--file" in flags or flags == "--revoke" else f"--file {file}"

@@ -127,6 +127,9 @@ Result<> Gate::authorize(const Route& route, Request& request) {
   request.author.needs = TRY(apply_guard(guard, request, clearance, live_.view()));
   request.author.limited = clearance.limited();
   request.author.subject = clearance.subject;
+  // Other tokens keep Consul's meaning of `service:write`. A client agent probes from the caller's own machine.
+  const bool is_granted = !clearance.grant.empty() || !auth::user_of(clearance.subject).empty();
+  request.author.own_hosts_only = is_granted && !clearance.manages_acls() && remote_ == nullptr;
   const bool creates_session = route.path == "/v1/session/create";
   request.author.max_leases = creates_session ? access_.max_leases(clearance.subject) : 0;
   request.max_sessions = creates_session ? access_.max_sessions(clearance.subject) : 0;

@@ -9,6 +9,7 @@
 #include "api/consul/members/failure.h"
 #include "foundation/base/check.h"
 #include "services/discovery/registration.h"
+#include "services/discovery/session_owner.h"
 
 namespace witan::api::consul {
 
@@ -118,6 +119,8 @@ void key_delete(Demand& demand) {
 }
 
 void new_session_write(Demand& demand) {
+  const std::string owner = discovery::session_owner_of(*demand.clearance.rights);
+  if (!owner.empty()) return demand.add(Resource::Session, Verb::Write, owner);
   if (const Result<std::string> node = node_of_new_session(demand.request, demand.view)) {
     demand.use_node(Resource::Session, Verb::Write, *node);
   }
@@ -125,7 +128,7 @@ void new_session_write(Demand& demand) {
 
 void session_write(Demand& demand) {
   if (const SessionPtr session = demand.view.session(demand.request.argument)) {
-    demand.add(Resource::Session, Verb::Write, session->node);
+    demand.add(Resource::Session, Verb::Write, discovery::controlling_name(*session, *demand.clearance.rights));
   }
 }
 

@@ -158,7 +158,9 @@ uint32_t bootstrap_index(const auth::Tables& tables) {
 // Returns the name of the user to whom `witan grant` has issued the token; empty if there is none.
 std::string_view granted_user(const auth::Tables& tables, const auth::Token& token) {
   if (!token.method.empty()) return {};  // logins can make very many tokens, which need no search
-  const auto user = std::ranges::find(tables.users, token.accessor, &auth::User::token);
+  const auto user = std::ranges::find_if(tables.users, [&](const auth::User& one) {
+    return one.token == token.accessor || one.previous.token == token.accessor;
+  });
   return user == tables.users.end() ? std::string_view() : user->name;
 }
 

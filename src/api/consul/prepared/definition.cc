@@ -11,6 +11,7 @@
 #include "api/consul/reply.h"
 #include "foundation/base/json.h"
 #include "foundation/wire/url.h"
+#include "services/discovery/session_owner.h"
 
 namespace witan::api::consul {
 namespace {
@@ -241,7 +242,9 @@ bool is_governed(const PreparedQuery& query) { return !query.name.empty() || que
 auth::Need need_to_write(const PreparedQuery& query, const Clearance& clearance, const View& view) {
   if (!is_governed(query)) {
     if (const SessionPtr session = view.session(query.session)) {
-      auth::Need on_session{auth::Resource::Session, auth::Verb::Write, session->node};
+      const std::string& name =
+          clearance.limited() ? discovery::controlling_name(*session, *clearance.rights) : session->node;
+      auth::Need on_session{auth::Resource::Session, auth::Verb::Write, name};
       if (clearance.check(on_session, view)) return on_session;
     }
     auth::Need on_service{auth::Resource::Service, auth::Verb::Write, query.selection.service};

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <variant>
 
+#include "core/auth/check_status.h"
 #include "core/node/caller.h"
 #include "core/node/client.h"
 #include "core/node/outcome.h"
@@ -39,7 +40,8 @@ inline NotApplied permission_denied() { return {Refusal::Denied, "permission den
 class Asker {
  public:
   Asker(const Caller& caller, WallTime now)
-      : subject_(auth::subject_of(caller.principals)), sender_(Sender::of(caller)), tried_(caller.tried), now_(now) {}
+      : subject_(auth::subject_of(caller.principals)), sender_(Sender::of(caller)), tried_(caller.tried), now_(now),
+        reads_check_status_(std::ranges::contains(caller.principals, auth::kCheckStatusReader)) {}
 
   // See Caller::tried.
   const auth::TriedCaller* tried() const { return tried_.get(); }
@@ -69,14 +71,16 @@ class Asker {
  private:
   template <class Test>
   bool test(const store::Store& store, Test passes) const {
-    const std::string_view subject = subject_;
-    return !store.access()->settings.enabled || passes(store.permit({&subject, 1}, now_));
+    const std::string_view principals[] = {subject_, auth::kCheckStatusReader};
+    const size_t count = reads_check_status_ ? 2 : 1;
+    return !store.access()->settings.enabled || passes(store.permit({principals, count}, now_));
   }
 
   std::string subject_;
   Sender sender_;
   std::shared_ptr<const auth::TriedCaller> tried_;
   WallTime now_;
+  bool reads_check_status_;
 };
 
 }  // namespace witan::node

@@ -43,24 +43,36 @@ void AccessControl::log_in(Login login, Function<void(Result<std::string>)> done
   }));
 }
 
-// The password may change while the old one is verified, so the user is looked up again.
-void AccessControl::verify(Login login, Function<void(Result<std::string>)> done) {
+// The password may change while the old one is verified, so the user is looked up again. A password that is not the
+// current one gets a second check, if a renewal has kept the previous password.
+void AccessControl::verify(Login login, Function<void(Result<std::string>)> done, Password which) {
   const auth::User* const user = judge().tables().user(login.user);
-  std::string subject = user == nullptr ? "" : auth::user_subject(user->name, user->credentials);
-  auto answer = [this, subject = std::move(subject), done = std::move(done)](const Result<bool>& matches) mutable {
+  const bool is_previous = which == Password::Previous && user != nullptr && user->has_previous();
+  std::string subject;
+  Passwords::Account account{login.user, ""};
+  if (user != nullptr) {
+    subject = auth::user_subject(user->name, is_previous ? user->previous.credentials : user->credentials);
+    account.hash = is_previous ? user->previous.password : user->password;
+  }
+  std::optional<Login> second_try;
+  if (which == Password::Current && user != nullptr && user->has_previous()) second_try = login;
+  auto answer = [this, subject = std::move(subject), second_try = std::move(second_try),
+                 done = std::move(done)](const Result<bool>& matches) mutable {
     if (!matches) return done(matches.error());
     if (*matches && judge().standing_if_enabled(subject, now()).known) return done(std::move(subject));
+    if (second_try) return verify(*std::move(second_try), std::move(done), Password::Previous);
     done(fail(Code::Refused, "the name or the password is wrong"));
   };
   if (user == nullptr && !login.hides_users) {
     return loop_.post(guard_.wrap([refuse = std::move(answer)]() mutable { refuse(false); }));
   }
-  passwords_.verify(login.remote, std::move(login.password), {login.user, user == nullptr ? "" : user->password},
-                    std::move(answer));
+  passwords_.verify(login.remote, std::move(login.password), std::move(account), std::move(answer));
 }
 
-std::optional<std::string> AccessControl::issue_token(std::string_view user) const {
-  return tokens_.issue(judge().tables(), user, now());
+std::optional<std::string> AccessControl::issue_token(std::string_view subject) const {
+  const std::string_view user = auth::user_of(subject);
+  if (user.empty()) return std::nullopt;
+  return tokens_.issue(judge().tables(), user, now(), auth::credentials_of(subject));
 }
 
 std::optional<std::string> AccessControl::subject_of_token(std::string_view token) {

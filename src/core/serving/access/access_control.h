@@ -55,8 +55,8 @@ class AccessControl {
     bool hides_users = true;
   };
   void log_in(Login login, Function<void(Result<std::string>)> done);
-  // See LoginTokens.
-  std::optional<std::string> issue_token(std::string_view user) const;
+  // See LoginTokens. `subject` is a result of log_in().
+  std::optional<std::string> issue_token(std::string_view subject) const;
   std::optional<std::string> subject_of_token(std::string_view token);
   // The subject of a login token, or of the secret of a token of Consul; nullopt if it is unknown or has expired.
   std::optional<std::string> subject_of_any_token(std::string_view token);
@@ -108,7 +108,8 @@ class AccessControl {
   void audit(const AuditRecord& record) const;
 
  private:
-  void verify(Login login, Function<void(Result<std::string>)> done);
+  enum class Password : uint8_t { Current, Previous };
+  void verify(Login login, Function<void(Result<std::string>)> done, Password which = Password::Current);
 
   env::Loop& loop_;
   node::StateClient& client_;

@@ -215,7 +215,7 @@ TEST_F(AccessControlTest, AFullQueueDoesNotTellARememberedPasswordFromAGuess) {
 }
 
 TEST_F(AccessControlTest, ASimpleTokenLastsWhileItIsUsedAndEndsWithThePassword) {
-  const std::string token = access.issue_token("alice").value_or("");
+  const std::string token = access.issue_token("user:0:alice").value_or("");
   EXPECT_EQ(AccessControl(loop, client, options).subject_of_token(token), "user:3:alice");
   for (int i = 0; i < 3; ++i) {
     EXPECT_EQ(access.subject_of_token(token), "user:3:alice");
@@ -223,14 +223,14 @@ TEST_F(AccessControlTest, ASimpleTokenLastsWhileItIsUsedAndEndsWithThePassword) 
   }
   loop.run_for(seconds(100));
   EXPECT_EQ(access.subject_of_token(token), std::nullopt);
-  const std::string next = access.issue_token("alice").value_or("");
+  const std::string next = access.issue_token("user:0:alice").value_or("");
   EXPECT_TRUE(access.subject_of_token(next));
   set_password("right");
   EXPECT_EQ(access.subject_of_token(next), std::nullopt);
 }
 
 TEST_F(AccessControlTest, ForgedTokensAreRejected) {
-  const std::string token = access.issue_token("alice").value_or("");
+  const std::string token = access.issue_token("user:0:alice").value_or("");
   const std::string claims = absl::WebSafeBase64Escape(R"({"exp":99999999999,"revision":9,"username":"alice"})");
   const std::string without_signature = absl::WebSafeBase64Escape(R"({"alg":"none"})") + '.' + claims + '.';
   const std::string with_other_claims = "w1." + claims + token.substr(token.rfind('.'));
@@ -249,10 +249,10 @@ TEST_F(AccessControlTest, ForgedTokensAreRejected) {
 TEST_F(AccessControlTest, AJwtEndsAtItsTime) {
   options.jwt = auth::Signer::make("HS256", {.private_key = "key"}).value();
   AccessControl with_jwt(loop, client, options);
-  const std::string token = with_jwt.issue_token("alice").value_or("");
+  const std::string token = with_jwt.issue_token("user:0:alice").value_or("");
   EXPECT_TRUE(token.starts_with(absl::WebSafeBase64Escape(R"({"alg":"HS256","typ":"JWT"})") + '.'));
   EXPECT_FALSE(access.subject_of_token(token));
-  EXPECT_FALSE(with_jwt.subject_of_token(access.issue_token("alice").value_or("")));
+  EXPECT_FALSE(with_jwt.subject_of_token(access.issue_token("user:0:alice").value_or("")));
   loop.run_for(seconds(299));
   EXPECT_EQ(with_jwt.subject_of_token(token), "user:3:alice");
   loop.run_for(seconds(2));

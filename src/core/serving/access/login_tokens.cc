@@ -29,14 +29,15 @@ bool has_form_of_login(std::string_view token) {
 }  // namespace
 
 // Two restores of one backup with equal settings have the same cluster id, but their new passwords have other salts.
-std::string LoginTokens::origin_of(const auth::User& user) const {
+std::string LoginTokens::origin_of(const std::string& password) const {
   constexpr size_t kOriginBytes = 9;
   return absl::WebSafeBase64Escape(
-      auth::keyed_digest(user.password, "cluster " + std::to_string(cluster_id_)).substr(0, kOriginBytes));
+      auth::keyed_digest(password, "cluster " + std::to_string(cluster_id_)).substr(0, kOriginBytes));
 }
 
 // Both kinds have the three parts of a JWT (RFC 7519), and etcd's claims.
-std::optional<std::string> LoginTokens::issue(const auth::Tables& tables, std::string_view user, WallTime now) const {
+std::optional<std::string> LoginTokens::issue(const auth::Tables& tables, std::string_view user, WallTime now,
+                                              uint32_t credentials) const {
   const auth::User* const record = tables.user(user);
   if (record == nullptr) return std::nullopt;
   wire::JsonWriter out;
@@ -46,7 +47,8 @@ std::optional<std::string> LoginTokens::issue(const auth::Tables& tables, std::s
         out.open('{').field("alg", options_.jwt->algorithm()).field("typ", "JWT").close('}').take());
   }
   out.open('{').field("exp", (now.ms + options_.token_ttl / milliseconds(1) + 999) / 1000);
-  out.field("witan_origin", origin_of(*record));
+  const bool is_previous = record->has_previous() && credentials == record->previous.credentials;
+  out.field("witan_origin", origin_of(is_previous ? record->previous.password : record->password));
   token +=
       '.' + absl::WebSafeBase64Escape(out.field("revision", tables.revision).field("username", user).close('}').take());
   const std::optional<std::string> signature =
@@ -67,6 +69,14 @@ std::optional<LoginTokens::Claims> LoginTokens::claims_of(std::string_view token
   return document.check() ? std::optional(std::move(claims)) : std::nullopt;
 }
 
+// A member that lags may not know the last changes before the login. The store judges the subject again.
+std::optional<uint32_t> LoginTokens::password_behind(const Claims& claims, const auth::User& user) const {
+  const bool fits_current = claims.origin.empty() || claims.origin == origin_of(user.password);
+  if (fits_current && user.credentials <= claims.revision) return user.credentials;
+  if (user.has_previous() && claims.origin == origin_of(user.previous.password)) return user.previous.credentials;
+  return std::nullopt;
+}
+
 // The signature is checked with the member's own algorithm, whatever the header of the token says.
 std::optional<LoginTokens::Verified> LoginTokens::read(const auth::Tables& tables, std::string_view token) const {
   if (!has_form_of_login(token)) return std::nullopt;
@@ -80,11 +90,10 @@ std::optional<LoginTokens::Verified> LoginTokens::read(const auth::Tables& table
   std::optional<Claims> claims = claims_of(token);
   if (!claims) return std::nullopt;
   const auth::User* const user = tables.user(claims->user);
-  // A member that lags may not know the last changes before the login. The store judges the subject again.
-  if (user == nullptr || user->credentials > claims->revision) return std::nullopt;
-  if (!claims->origin.empty() && claims->origin != origin_of(*user)) return std::nullopt;
+  const std::optional<uint32_t> credentials = user == nullptr ? std::nullopt : password_behind(*claims, *user);
+  if (!credentials) return std::nullopt;
   // A valid signature has at least 32 bytes.
-  return Verified{std::move(*claims), user->credentials, get_fixed64(signature.data())};
+  return Verified{std::move(*claims), *credentials, get_fixed64(signature.data())};
 }
 
 std::optional<std::string> LoginTokens::verify(const auth::Tables& tables, std::string_view token, WallTime now) {
@@ -100,13 +109,13 @@ std::optional<std::string> LoginTokens::verify(const auth::Tables& tables, std::
     known = verified_.emplace(token, std::move(*fresh)).first;
   }
   const auth::User* const user = tables.user(known->second.claims.user);
-  if (user == nullptr || user->credentials != known->second.credentials) {
+  if (user == nullptr || !user->accepts_password_of(known->second.credentials)) {
     // A token without an origin may belong to the new password, if this member has lagged.
     verified_.erase(known);
     return verify(tables, token, now);
   }
   const bool is_alive = use(known->second, now);
-  return is_alive ? std::optional(auth::user_subject(user->name, user->credentials)) : std::nullopt;
+  return is_alive ? std::optional(auth::user_subject(user->name, known->second.credentials)) : std::nullopt;
 }
 
 bool LoginTokens::use(Verified& token, WallTime now) const {

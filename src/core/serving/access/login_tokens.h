@@ -25,8 +25,11 @@ class LoginTokens {
   // `options` must outlive this object.
   LoginTokens(const AccessOptions& options, uint64_t cluster_id) : options_(options), cluster_id_(cluster_id) {}
 
-  // Nullopt if the user does not exist, or if the member has only the public key for JWTs.
-  std::optional<std::string> issue(const auth::Tables& tables, std::string_view user, WallTime now) const;
+  // Nullopt if the user does not exist, or if the member has only the public key for JWTs. `credentials` is the
+  // revision of the password that the user has proven, so that a login with a previous password ends with that
+  // password.
+  std::optional<std::string> issue(const auth::Tables& tables, std::string_view user, WallTime now,
+                                   uint32_t credentials = 0) const;
   // Returns the subject; nullopt if the token is malformed, forged, expired, older than the password, or from another
   // cluster.
   std::optional<std::string> verify(const auth::Tables& tables, std::string_view token, WallTime now);
@@ -45,15 +48,17 @@ class LoginTokens {
   // A token that was valid once.
   struct Verified {
     Claims claims;
-    uint32_t credentials = 0;  // of the user at that time
+    uint32_t credentials = 0;  // the revision of the password of the login
     uint64_t id = 0;           // for TokenUses
     int64_t noted_second = 0;  // of the last use that TokenUses has from this object
   };
 
   // Reads the claims without a look at the signature.
   static std::optional<Claims> claims_of(std::string_view token);
-  // Identifies the cluster and the user's present password, and reveals neither.
-  std::string origin_of(const auth::User& user) const;
+  // Identifies the cluster and the hash of a password, and reveals neither.
+  std::string origin_of(const std::string& password) const;
+  // The revision of the password with which the token was issued; nullopt if the user no longer accepts that password.
+  std::optional<uint32_t> password_behind(const Claims& claims, const auth::User& user) const;
   // Checks everything except the age.
   std::optional<Verified> read(const auth::Tables& tables, std::string_view token) const;
   // Records a use of the token. Returns false if the token has expired.

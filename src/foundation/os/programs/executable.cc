@@ -42,6 +42,17 @@ std::vector<std::string> environment_with(std::vector<std::string> variables) {
   return variables;
 }
 
+// The words cover future settings too. The path of a file is no secret. A variable that Witan does not read stays,
+// because the operator has set that variable for the scripts.
+bool is_secret_of_server(std::string_view variable) {
+  constexpr std::string_view kOfBuckets[] = {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"};
+  constexpr std::string_view kEndings[] = {"_TOKEN", "_PASSWORD", "_SECRET"};
+  const std::string_view name = variable.substr(0, variable.find('='));
+  const auto ends_name = [&](std::string_view ending) { return name.ends_with(ending); };
+  return name.starts_with("WITAN_") ? std::ranges::any_of(kEndings, ends_name)
+                                    : std::ranges::contains(kOfBuckets, name);
+}
+
 Result<std::string> find_executable(const std::string& name, const std::vector<std::string>& environment) {
   int problem = ENOENT;
   for (const std::string& file : executable_candidates(name, environment)) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "foundation/base/result.h"
@@ -10,6 +11,9 @@ namespace witan::os {
 
 // The environment of this process, with `variables` ("NAME=value") in place of those of the same names.
 std::vector<std::string> environment_with(std::vector<std::string> variables);
+
+// True for a variable ("NAME=value") from which a server or an agent reads a secret of its own.
+bool is_secret_of_server(std::string_view variable);
 
 // Returns the file that runs for `name`; the path contains a slash. A name without a slash is searched in the PATH of
 // `environment`. Errors: as start_error().

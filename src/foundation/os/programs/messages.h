@@ -24,8 +24,9 @@ enum class Survivors : uint8_t {
 enum class ProgramOwner : uint8_t {
   // The program inherits the session, the open descriptors and the ignored signals.
   Command,
-  // The program inherits none of these. The watchdog is a new run of this executable, because a fork would pause a
-  // large server and copy each page that the server then writes. Requires that main() calls run_if_watchdog().
+  // The program inherits none of these, and no variable with a secret of the server. The watchdog is a new run of this
+  // executable, because a fork would pause a large server and copy each page that the server then writes. Requires
+  // that main() calls run_if_watchdog().
   Server,
 };
 
@@ -42,6 +43,7 @@ struct ProgramRules {
   // gets a moment, and no more than that after `linger_end`, a time of boot_now().
   Duration linger{};
   Instant linger_end = Instant::never();
+  uint64_t open_files = 0;  // the program's soft limit, which ProcessTree sets; 0: that of the watchdog
 };
 
 // Each kind is a function of ProcessTree.

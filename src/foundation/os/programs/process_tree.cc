@@ -16,6 +16,7 @@
 
 #include "foundation/base/check.h"
 #include "foundation/os/boot_time.h"
+#include "foundation/os/machine.h"
 #include "foundation/os/programs/executable.h"
 #include "foundation/os/programs/watchdog.h"
 
@@ -109,6 +110,9 @@ Result<pid_t> start_watchdog(const ProgramSpec& spec, const ProgramImage& image,
 Result<std::unique_ptr<ProcessTree>> ProcessTree::prepare(ProgramSpec spec) {
   CHECK(!spec.words.empty());
   std::vector<std::string> environment = environment_with(spec.variables);
+  // The output of a check is stored, and scripts print their environment when they fail.
+  if (spec.rules.owner == ProgramOwner::Server) std::erase_if(environment, is_secret_of_server);
+  spec.rules.open_files = original_open_files();
   const std::string file = TRY(find_executable(spec.words[0], environment));
   std::vector<char*> word_pointers = pointers_to(spec.words);
   std::vector<char*> environment_pointers = pointers_to(environment);

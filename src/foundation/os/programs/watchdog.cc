@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <signal.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -40,6 +41,11 @@ constexpr int kProgramSocket = 1;
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (rules.owner == ProgramOwner::Server) {
     for (int signal = 1; signal < NSIG; ++signal) ::signal(signal, SIG_DFL);
+  }
+  // Under a raised limit, a program that uses select() can crash, and one that closes all descriptors takes seconds.
+  if (rlimit limit{}; rules.open_files != 0 && ::getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+    limit.rlim_cur = rules.open_files;
+    ::setrlimit(RLIMIT_NOFILE, &limit);
   }
   char permission = 0;
   const ssize_t received = ::recv(socket, &permission, 1, 0);

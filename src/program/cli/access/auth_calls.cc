@@ -77,11 +77,13 @@ Result<> AuthCalls::add_user(const std::string& name, const std::string& passwor
   return change_auth(client_, "UserAdd", request);
 }
 
-Result<bool> AuthCalls::can_issue() const {
-  const Result<std::string> answer = issue({});
-  if (answer) return true;
+Result<IssueState> AuthCalls::issue_state(const std::string& user) const {
+  witanpb::IssueRequest request;
+  request.set_described_user(user);
+  const auto answer = ask_auth<witanpb::IssueResponse>(client_, "/witan.Access/Issue", request);
+  if (answer) return IssueState{true, answer->feature_level(), answer->has_token(), answer->has_previous()};
   const client::ErrorKind kind = client::error_kind(answer.error());
-  if (kind == client::ErrorKind::UnknownService || kind == client::ErrorKind::UnknownAccessMethod) return false;
+  if (kind == client::ErrorKind::UnknownService || kind == client::ErrorKind::UnknownAccessMethod) return IssueState();
   return answer.error();
 }
 
@@ -91,6 +93,9 @@ Result<std::string> AuthCalls::issue(const IssuedUser& user) const {
   request.set_password(user.password);
   request.set_token(user.token);
   request.set_only_new(user.only_new);
+  request.set_keep_previous(user.keeps_previous);
+  request.set_previous_token(user.previous_token);
+  request.set_revoke_previous(user.revokes_previous);
   for (const std::string& role : user.roles) request.add_roles(role);
   return TRY(ask_auth<witanpb::IssueResponse>(client_, "/witan.Access/Issue", request)).credential_id();
 }

@@ -17,6 +17,8 @@ struct KeyGrant {
   Kind kind = Kind::Read;
   std::string key;
   std::string end;
+
+  friend bool operator==(const KeyGrant&, const KeyGrant&) = default;
 };
 
 struct AccessState {
@@ -36,6 +38,17 @@ struct IssuedUser {
   std::string password{};          // random; empty: the user exists, and keeps its credentials
   std::string token{};             // with a password: the accessor of the user's token, if any
   bool only_new = false;           // the call fails if the user exists; members up to 0.5.0 ignore that
+  bool keeps_previous = false;     // with a password: the replaced credentials stay valid
+  std::string previous_token{};    // the accessor of the token among them, if any
+  bool revokes_previous = false;   // ends the credentials that an earlier call has kept
+};
+
+// The support for AuthCalls::issue(), and the issued credentials of one user.
+struct IssueState {
+  bool can_issue = false;      // false on etcd, and below store::kFeatureOfGrants
+  uint32_t feature_level = 0;  // this field and the next two are zero for members up to 0.6.0
+  bool has_token = false;      // the user has got a token, which may have been deleted since
+  bool has_previous = false;   // a renewal has kept the previous credentials, and they are still valid
 };
 
 // Errors are those of client::Api, with the text of the server. A call is repeated only if no member has executed it.
@@ -52,8 +65,7 @@ class AuthCalls {
   Result<std::string> log_in(const std::string& user, const std::string& password) const;
   // An empty password makes a user who needs a certificate.
   Result<> add_user(const std::string& name, const std::string& password) const;
-  // False on etcd, and below store::kFeatureOfGrants.
-  Result<bool> can_issue() const;
+  Result<IssueState> issue_state(const std::string& user) const;
   // Creates or changes the user, and returns the credential id for its certificates.
   Result<std::string> issue(const IssuedUser& user) const;
   Result<> delete_user(const std::string& user) const;

@@ -1,12 +1,28 @@
 // `witan auth user`.
 #include <algorithm>
 
+#include "client/connection/error_kind.h"
+#include "core/auth/tables.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/access/auth_actions.h"
 #include "program/cli/access/password_input.h"
 #include "program/cli/key_text.h"
 
 namespace witan::cli {
+namespace {
+
+// Returns the lines with the rights of a role. The two roles for maintenance have no record, unless an operator has
+// created ordinary roles with their names.
+Result<std::string> describe_role_of_user(const AuthCalls& calls, const std::string& role) {
+  const Result<AuthReport> report = auth_rights_report(calls, role);
+  if (report) return report->text.empty() ? one_line_of(role) + "\tno rights on keys\n" : report->text;
+  if (client::error_kind(report.error()) != client::ErrorKind::RoleNotFound) return report.error();
+  if (role == auth::kBackupRole) return role + "\tmay take backups\n";
+  if (role == auth::kCompactRole) return role + "\tmay compact the history\n";
+  return report.error();
+}
+
+}  // namespace
 
 Result<AuthReport> auth_add_user(const AuthCalls& calls, const Arguments& arguments) {
   const std::string name = arguments.text("NAME");
@@ -17,7 +33,7 @@ Result<AuthReport> auth_add_user(const AuthCalls& calls, const Arguments& argume
   std::vector<std::string> roles = arguments.all("--role");
   // The roles are read first, so that a misspelt role leaves no user behind.
   for (const std::string& role : roles) {
-    if (role != "root") TRY(calls.rights_of(role));
+    TRY(describe_role_of_user(calls, role));
   }
   if (name == "root" && std::ranges::find(roles, name) == roles.end()) roles.push_back(name);
   std::string password;
@@ -34,10 +50,15 @@ Result<AuthReport> auth_list_users(const AuthCalls& calls, const Arguments& /*ar
 Result<AuthReport> auth_show_user(const AuthCalls& calls, const Arguments& arguments) {
   const std::string name = arguments.text("NAME");
   const std::vector<std::string> roles = TRY(calls.roles_of(name));
-  AuthReport report{.json = wire::JsonObject().bytes("user", name).field("roles", roles).line()};
-  for (const std::string& role : roles) {
-    const std::string rights = TRY(auth_rights_report(calls, role)).text;
-    report.text += rights.empty() ? one_line_of(role) + "\tno rights on keys\n" : rights;
+  const bool has_previous = TRY(calls.issue_state(name)).has_previous;
+  wire::JsonObject json;
+  json.bytes("user", name).field("roles", roles);
+  if (has_previous) json.field("old_credentials_valid", true);
+  AuthReport report{.json = json.line()};
+  for (const std::string& role : roles) report.text += TRY(describe_role_of_user(calls, role));
+  if (has_previous) {
+    report.text +=
+        "the old credentials are still valid: end them with `witan grant " + one_line_of(name) + " --revoke-old`\n";
   }
   return report;
 }

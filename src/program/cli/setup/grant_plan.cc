@@ -7,6 +7,7 @@
 #include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
+#include "core/auth/check_status.h"
 #include "core/auth/tables.h"
 #include "core/store/feature_level.h"
 #include "foundation/base/check.h"
@@ -27,6 +28,18 @@ std::string with_missing_rules(std::string text, const std::set<std::string>& ru
   return text;
 }
 
+std::set<std::string> lines_of(const std::string& rules) {
+  std::set<std::string> lines;
+  for (const auto& line : absl::StrSplit(rules, '\n', absl::SkipEmpty())) lines.insert(std::string(line) + '\n');
+  return lines;
+}
+
+// True if `rights` have the range of `right`, with at least its verbs.
+bool gives(const std::vector<KeyGrant>& rights, const KeyGrant& right) {
+  return std::ranges::contains(rights, right) ||
+         std::ranges::contains(rights, KeyGrant{KeyGrant::Kind::ReadWrite, right.key, right.end});
+}
+
 std::string name_of_token(const StoredToken& token) {
   return token.accessor == auth::kAnonymousToken ? "every caller without credentials" : "the token " + token.accessor;
 }
@@ -39,9 +52,15 @@ class GrantPlanner {
     CHECK(state_.consul || request_.action == Action::Add);
     plan_.role = name_;
     if (state_.consul) choose_scope(*state_.consul);
+    if (request_.rights.has_own_sessions) rules_.insert(rule_of_own_sessions(plan_.role));
     find_other_holders();
     if (request_.action != Action::Add) warn_of_remaining_tokens();
-    TRY(request_.action == Action::Revoke ? plan_revocation() : plan_addition());
+    switch (request_.action) {
+      case Action::Add:
+      case Action::Renew: TRY(plan_addition()); break;
+      case Action::RevokeOld: TRY(plan_end_of_old_credentials()); break;
+      case Action::Revoke: TRY(plan_revocation()); break;
+    }
     return std::move(plan_);
   }
 
@@ -57,6 +76,11 @@ class GrantPlanner {
   const StoredPolicy* policy() const {
     return state_.consul && !is_local_ && !state_.consul->policy.id.empty() ? &state_.consul->policy : nullptr;
   }
+  // A token proves an earlier grant. The members remember a token that an operator has deleted.
+  bool was_granted() const { return !own_tokens_.empty() || state_.issued.has_token; }
+  bool owns_role() const { return user_has(plan_.role) || was_granted(); }
+  // The user of a grant gets the rules only through its token, so a user with the role does not own the policy yet.
+  bool owns_policy() const { return was_granted(); }
 
   // ---- The parts of the grant
 
@@ -130,77 +154,136 @@ class GrantPlanner {
   Result<> plan_addition() {
     plan_.makes_context = !user_exists_ || request_.action == Action::Renew;
     TRY(check_addition());
-    warn_of_shared_rights();
+    TRY(check_feature_level());
+    TRY(check_role());
+    TRY(check_policy());
+    warn_of_whole_tree();
     warn_of_credentials();
     plan_role();
     if (state_.consul) is_local_ ? plan_local_token() : plan_policy();
     if (plan_.makes_context) end_own_tokens();
+    if (request_.keeps_old) keep_old_credentials();
     plan_.roles_of_user = request_.rights.roles;
     plan_.roles_of_user.push_back(plan_.role);
     return {};
   }
 
-  bool makes_admin() const { return lists(request_.rights.roles, auth::kRoot); }
-
   Result<> check_addition() const {
-    if (!user_exists_ && request_.action == Action::Renew) return fail(Code::NotFound, "there is no user " + name_);
+    const bool renews = request_.action == Action::Renew;
+    if (!user_exists_ && own_tokens_.empty() && renews) return fail(Code::NotFound, "there is no user " + name_);
+    // A promoted datacenter has the tokens of the former primary's grants, and programs use them.
+    if (!user_exists_ && !own_tokens_.empty() && !renews) {
+      return fail(Code::Exists, name_ +
+                                    " has a token but no user, as after a failover or an interrupted grant: add "
+                                    "--renew, which ends that token");
+    }
+    if (!user_exists_ && request_.keeps_old)
+      return fail(Code::NotFound, "--keep-old needs a user, and there is no user " + name_);
     // The caller would take the report for a context.
     if (!plan_.makes_context && request_.file == "-") {
       return fail(Code::Exists, name_ + " exists: add --renew for a new context, or leave out --file to add rights");
     }
-    for (const auto& [is_given, flag] : {std::pair(request_.wants_certificate, "--certificate"),
-                                         {lists(request_.rights.roles, auth::kBackupRole), "--backup"},
-                                         {lists(request_.rights.roles, auth::kCompactRole), "--compact"}}) {
-      if (!is_given || state_.can_issue) continue;
-      return fail(Code::Refused,
-                  fmt::format("{} needs feature level {}: upgrade all members", flag, store::kFeatureOfGrants));
+    if (request_.keeps_old && state_.issued.has_previous) {
+      return fail(Code::Invalid,
+                  fmt::format("{0} still has old credentials from an earlier renewal: when no program uses "
+                              "them any more, run `witan grant {0} --revoke-old`",
+                              name_));
     }
-    if (policy() != nullptr && policy()->id == auth::kManagementPolicy) {
-      return fail(Code::Invalid, name_ + " is a built-in policy: choose another name");
+    if (request_.keeps_old && !heir_.empty()) {
+      return fail(Code::Invalid,
+                  fmt::format("--revoke-old could not end the old token, because the datacenter {} manages "
+                              "that token: leave out --keep-old",
+                              heir_));
     }
-    // Operators also share a role on purpose, so only the rights of root are refused.
-    if (makes_admin() && !policy_holders_.empty()) {
-      return fail(Code::Invalid, fmt::format("the policy {} would give root's rights to {} too: choose another name",
-                                             name_, policy_holders_.front()));
+    // A user without a token would get the rights on keys, but not those in Consul's API.
+    if (state_.consul && !plan_.makes_context && !is_local_ && own_tokens_.empty() && !rules_.empty()) {
+      return fail(Code::Invalid, name_ + " has no token, which these rights need: add --renew, for a new context");
     }
     return {};
   }
 
-  void warn_of_shared_rights() {
+  // Older members store these rights, but do not honour them.
+  Result<> check_feature_level() const {
+    const GrantedRights& rights = request_.rights;
+    const bool reads_status = std::ranges::contains(rights.keys, auth::kCheckStatusRight, &KeyGrant::key);
+    struct Feature {
+      bool is_used;
+      std::string_view flag;
+      uint32_t level;
+    };
+    const Feature features[] = {{request_.wants_certificate, "--certificate", store::kFeatureOfGrants},
+                                {lists(rights.roles, auth::kBackupRole), "--backup", store::kFeatureOfGrants},
+                                {lists(rights.roles, auth::kCompactRole), "--compact", store::kFeatureOfGrants},
+                                {rights.has_own_sessions, "--sessions", store::kFeatureOfGrantOwners},
+                                {reads_status, "--discover of one service", store::kFeatureOfGrantOwners},
+                                {request_.keeps_old, "--keep-old", store::kFeatureOfGrantOwners}};
+    const uint32_t level = std::max(state_.issued.feature_level, state_.issued.can_issue ? store::kFeatureOfGrants : 0);
+    for (const Feature& feature : features) {
+      if (!feature.is_used || level >= feature.level) continue;
+      return fail(Code::Refused,
+                  fmt::format("{} needs feature level {}: upgrade all members", feature.flag, feature.level));
+    }
+    return {};
+  }
+
+  // An interrupted grant leaves a role with some of the rights of its flags, which the same command may complete.
+  Result<> check_role() const {
+    const auto stored = state_.roles.find(plan_.role);
+    if (stored == state_.roles.end()) return {};
+    const std::vector<KeyGrant>& wanted = request_.rights.keys;
+    const auto is_wanted = [&](const KeyGrant& right) { return gives(wanted, right); };
+    // Without Consul's API, the policies of a role are unknown.
+    const bool may_have_rules = !state_.consul || lists(state_.consul->roles_with_rules, plan_.role);
+    if (!owns_role() && (may_have_rules || !std::ranges::all_of(stored->second, is_wanted))) {
+      return fail(Code::Exists,
+                  fmt::format("the role {0} exists already, and would give rights beyond these flags: choose "
+                              "another name, or run `witan auth role delete {0}`",
+                              plan_.role));
+    }
+    std::vector<std::string> holders = users_with_role_;
+    for (const StoredToken& token : tokens_with_role_) holders.push_back(name_of_token(token));
+    const auto is_held = [&](const KeyGrant& right) { return gives(stored->second, right); };
+    if (holders.empty() || (owns_role() && std::ranges::all_of(wanted, is_held))) return {};
+    return fail(Code::Exists,
+                fmt::format("{0} also has the role {1}, and would get the rights of this grant: choose another "
+                            "name, or share rights on purpose with `witan auth role grant {1}`",
+                            holders.front(), plan_.role));
+  }
+
+  Result<> check_policy() const {
+    if (policy() == nullptr) return {};
+    if (policy()->id == auth::kManagementPolicy || policy()->id == auth::kReadOnlyPolicy) {
+      return fail(Code::Invalid, name_ + " is a built-in policy: choose another name");
+    }
+    const bool is_used = plan_.makes_context || !rules_.empty();
+    const bool is_foreign = is_used && !owns_policy();
+    if (is_foreign && (!std::ranges::includes(rules_, lines_of(policy()->rules)) || !policy()->datacenters.empty())) {
+      return fail(Code::Exists,
+                  fmt::format("the policy {0} exists already, and would give other rights than these flags: "
+                              "choose another name, or run `witan consul acl policy delete -name {0}`",
+                              name_));
+    }
+    const auto is_held = [this](const std::string& rule) { return has_rule(policy()->rules, rule); };
+    if (policy_holders_.empty() || (!is_foreign && std::ranges::all_of(rules_, is_held))) return {};
+    return fail(Code::Exists,
+                fmt::format("{} also has the policy {}, and would get the rights of this grant: choose another "
+                            "name, or share rights on purpose with `witan consul acl policy update`",
+                            policy_holders_.front(), name_));
+  }
+
+  void warn_of_whole_tree() {
     const auto is_whole_tree = [](const KeyGrant& right) {
       return right.kind != KeyGrant::Kind::Read && right.key == "/";
     };
     if (std::ranges::any_of(request_.rights.keys, is_whole_tree)) {
       warn("--write / includes the registry below /witan/ and Consul's entries: give the program a prefix or a chroot");
     }
-    // The deletion of a user leaves its role and its policy behind.
-    if (!user_exists_ && !makes_admin() && policy() != nullptr && has_rule(policy()->rules, kRuleOfAdmin)) {
-      warn(
-          "the existing policy {} gives the new user all rights of root: unless you want that, use --revoke, and grant "
-          "again",
-          name_);
-    }
-    std::vector<std::string> holders;
-    if (!request_.rights.rules.empty()) holders = policy_holders_;
-    if (!request_.rights.keys.empty()) {
-      holders.insert(holders.end(), users_with_role_.begin(), users_with_role_.end());
-      for (const StoredToken& token : tokens_with_role_) holders.push_back(name_of_token(token));
-    }
-    for (const std::string& holder : holders) {
-      warn("{} has the role or the policy {}, and so gets these rights too", holder, name_);
-    }
-    if (!user_exists_ && state_.roles.contains(plan_.role)) {
-      warn("the role {} exists already, so the new user gets its rights", plan_.role);
-    }
   }
 
-  // The rules reach a user only through its token, which an imported user lacks. Below feature level 12, a user does
-  // not name its token, so that its certificate and its password lack the rules.
+  // Below feature level 12, a user does not name its token, so that its certificate and its password lack the rules.
   void warn_of_credentials() {
     if (plan_.makes_context) {
-      if (!user_exists_ && !own_tokens_.empty())
-        warn("the earlier token of {} has ended: hand out the new context", name_);
-      if (!state_.can_issue) {
+      if (!state_.issued.can_issue) {
         warn("a login by SASL needs feature level {}: upgrade all members, and then use --renew",
              store::kFeatureOfGrants);
       }
@@ -209,8 +292,8 @@ class GrantPlanner {
     if (!request_.file.empty() && !request_.wants_certificate) {
       warn("--file has no effect for an existing user without --renew");
     }
-    if (state_.consul && own_tokens_.empty() && !request_.rights.rules.empty()) {
-      warn("{} has no token, so its rights in Consul's API need --renew", name_);
+    if (state_.issued.has_previous) {
+      warn("the old credentials of {0} are still valid: end them with `witan grant {0} --revoke-old`", name_);
     }
     if (request_.wants_certificate && !own_tokens_.empty() &&
         std::ranges::none_of(own_tokens_, &StoredToken::is_linked)) {
@@ -235,11 +318,8 @@ class GrantPlanner {
 
   // The policy also takes the rules that a local token has got while the datacenter was a secondary one.
   void plan_policy() {
-    std::set<std::string> rules = request_.rights.rules;
-    for (const StoredToken& token : own_tokens_) {
-      for (const auto& line : absl::StrSplit(token.own_rules, '\n', absl::SkipEmpty()))
-        rules.insert(std::string(line) + '\n');
-    }
+    std::set<std::string> rules = rules_;
+    for (const StoredToken& token : own_tokens_) rules.merge(lines_of(token.own_rules));
     plan_.stored_policy = state_.consul->policy;
     plan_.stored_policy->rules = with_missing_rules(state_.consul->policy.rules, rules);
     if (plan_.makes_context) plan_.new_token = GrantPlan::NewToken();
@@ -249,12 +329,12 @@ class GrantPlanner {
   void plan_local_token() {
     if (plan_.makes_context || own_tokens_.empty()) {
       const std::string earlier = own_tokens_.empty() ? "" : own_tokens_.front().own_rules;
-      plan_.new_token = {.is_local = true, .own_rules = with_missing_rules(earlier, request_.rights.rules)};
+      plan_.new_token = {.is_local = true, .own_rules = with_missing_rules(earlier, rules_)};
       return;
     }
     plan_.updated_tokens = own_tokens_;
     for (StoredToken& token : plan_.updated_tokens) {
-      token.own_rules = with_missing_rules(token.own_rules, request_.rights.rules);
+      token.own_rules = with_missing_rules(token.own_rules, rules_);
     }
   }
 
@@ -262,9 +342,27 @@ class GrantPlanner {
     for (const StoredToken& token : own_tokens_) plan_.ended_tokens.push_back(token.accessor);
   }
 
+  // An interrupted renewal may have left a further token, which no context has.
+  void keep_old_credentials() {
+    plan_.keeps_old = true;
+    if (own_tokens_.empty()) return;
+    const auto linked = std::ranges::find_if(own_tokens_, &StoredToken::is_linked);
+    plan_.kept_token = (linked != own_tokens_.end() ? *linked : own_tokens_.front()).accessor;
+    std::erase(plan_.ended_tokens, plan_.kept_token);
+  }
+
   // ---- The revocation
 
-  // The rights go, too, because a later grant to this name would inherit them. A clone of the token, which has both the
+  // A repetition succeeds, because the caller wants to know that no old credential works.
+  Result<> plan_end_of_old_credentials() {
+    if (!user_exists_) return fail(Code::NotFound, "there is no user " + name_);
+    plan_.revokes_old = state_.issued.has_previous;
+    plan_.revocation = std::string(plan_.revokes_old ? "ended the old password, token and certificates"
+                                                     : "there are no old credentials");
+    return {};
+  }
+
+  // The rights go, too, because they would block a later grant to this name. A clone of the token, which has both the
   // role and the policy, keeps neither alive. A promoted datacenter has the tokens of the former primary's grants, but
   // not their users.
   Result<> plan_revocation() {
@@ -272,8 +370,8 @@ class GrantPlanner {
     const bool keeps_role = !users_with_role_.empty();
     const bool keeps_policy = keeps_role || policy_serves_others_;
     end_own_tokens();
-    if (policy() != nullptr && !keeps_policy) plan_.deleted_policy = policy()->id;
-    plan_.deletes_role = !keeps_role && state_.roles.contains(plan_.role);
+    if (policy() != nullptr && owns_policy() && !keeps_policy) plan_.deleted_policy = policy()->id;
+    plan_.deletes_role = !keeps_role && owns_role() && state_.roles.contains(plan_.role);
     plan_.deletes_user = user_exists_;
     const char* const user = user_exists_ ? "the user, " : "";
     const char* const no_user = user_exists_ ? "" : "; there was no user";
@@ -281,6 +379,9 @@ class GrantPlanner {
       plan_.revocation =
           fail(Code::Invalid,
                "the user is deleted, but its token is still valid: repeat the command in the datacenter " + heir_);
+    } else if (!was_granted()) {
+      plan_.revocation = std::string(plan_.deletes_role ? "deleted the user and the role; there was no token"
+                                                        : "deleted the user; there was no token");
     } else if (keeps_role) {
       plan_.revocation =
           user_exists_
@@ -295,7 +396,7 @@ class GrantPlanner {
     return {};
   }
 
-  // The deletion of an administrator's user leaves its policy, which a later grant of that name would inherit.
+  // The deletion of an administrator's user leaves its policy, which gives all rights to any token that links it.
   Result<> plan_end_of_orphaned_admin() {
     const bool is_of_admin = policy() != nullptr && has_rule(policy()->rules, kRuleOfAdmin);
     if (!is_of_admin || !policy_holders_.empty()) return fail(Code::NotFound, "there is no user " + name_);
@@ -308,6 +409,7 @@ class GrantPlanner {
   const GrantRequest& request_;
   const std::string& name_ = request_.name;
   const bool user_exists_ = state_.users.contains(name_);
+  std::set<std::string> rules_ = request_.rights.rules;  // of the flags
   GrantPlan plan_;
   bool is_local_ = false;
   std::string heir_;  // the primary datacenter, if it manages the token that this datacenter granted as the primary

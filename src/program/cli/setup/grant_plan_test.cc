@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "core/auth/tables.h"
+#include "core/store/feature_level.h"
 
 namespace witan::cli::grant_plan_test {
 
@@ -29,7 +30,8 @@ class GrantPlanTest : public testing::Test {
     return plan_grant(state, request);
   }
 
-  GrantState state{.consul = ConsulState{.datacenter = "dc1", .primary = "dc1"}};
+  GrantState state{.issued = {.can_issue = true, .feature_level = store::kFeatureLevel},
+                   .consul = ConsulState{.datacenter = "dc1", .primary = "dc1"}};
   ConsulState& consul = *state.consul;
   GrantRequest request{.name = "shop"};
 };
@@ -61,10 +63,58 @@ TEST_F(GrantPlanTest, RefusesWhatALaterStepWouldRefuse) {
   consul.policy.id = "p";
   consul.roles_with_policy = {"team"};
   request.rights.roles = {std::string(auth::kRoot)};
-  EXPECT_THAT(plan(Add).error().message, HasSubstr("root's rights to the role team"));
-  state.can_issue = false;
+  EXPECT_THAT(plan(Add).error().message, HasSubstr("the role team also has the policy shop"));
+  state.issued.feature_level = 0;
+  request.rights.has_own_sessions = true;
+  EXPECT_THAT(plan(Add).error().message, HasSubstr("--sessions needs feature level 14"));
+  state.issued.can_issue = false;
   request.wants_certificate = true;
   EXPECT_THAT(plan(Add).error().message, HasSubstr("--certificate needs feature level 12"));
+}
+
+TEST_F(GrantPlanTest, CompletesAnInterruptedGrantButAdoptsNoFurtherRight) {
+  request.rights = {.keys = {{KeyGrant::Kind::Read, "/shop/", "/shop0"}}, .rules = {kRule}};
+  state.roles["shop"] = request.rights.keys;
+  consul.policy = {.id = "p", .rules = kRule};
+  EXPECT_TRUE(plan(Add));
+  consul.policy.rules += "operator = \"write\"\n";
+  EXPECT_THAT(plan(Add).error().message, HasSubstr("the policy shop exists"));
+  consul.roles_with_rules = {"shop"};
+  EXPECT_THAT(plan(Add).error().message, HasSubstr("the role shop exists"));
+  consul.roles_with_rules.clear();
+  state.roles["shop"][0].kind = KeyGrant::Kind::ReadWrite;
+  EXPECT_THAT(plan(Add).error().message, HasSubstr("the role shop exists"));
+
+  state.users["shop"] = {"other"};  // a mere namesake
+  EXPECT_FALSE(plan(Renew));
+  EXPECT_FALSE(plan(Revoke)->deletes_role);
+  EXPECT_EQ(plan(Revoke)->deleted_policy, "");
+}
+
+TEST_F(GrantPlanTest, StoredGrantKeepsSharedRecordsThroughARenewalButAddsNothingToThem) {
+  add_global_grant();
+  state.users["ann"] = {"shop"};
+  consul.tokens = {{.accessor = "imported", .has_policy = true}};  // an operator has deleted the grant's token
+  state.issued.has_token = true;
+  request.rights = {.keys = state.roles["shop"], .rules = {kRule}};
+  EXPECT_EQ(plan(Renew).value().stored_policy.value().rules, kRule);
+  request.rights.has_own_sessions = true;
+  EXPECT_THAT(plan(Renew).error().message, HasSubstr("the token imported also has the policy"));
+  request.rights = {.keys = {{KeyGrant::Kind::Read, "/more", ""}}};
+  EXPECT_THAT(plan(Renew).error().message, HasSubstr("the user ann also has the role"));
+}
+
+TEST_F(GrantPlanTest, RenewalKeepsOnlyTheTokenInUseAndOnlyOnce) {
+  consul.tokens.push_back({.accessor = "interrupted", .grant = "shop"});
+  add_global_grant();
+  request.keeps_old = true;
+  EXPECT_EQ(plan(Renew)->kept_token, "global");
+  EXPECT_THAT(plan(Renew)->ended_tokens, ElementsAre("interrupted"));
+  state.issued.has_previous = true;
+  EXPECT_THAT(plan(Renew).error().message, HasSubstr("--revoke-old"));
+  request.keeps_old = false;
+  EXPECT_THAT(plan(Add)->warnings, ElementsAre(HasSubstr("still valid")));
+  EXPECT_THAT(plan(Renew)->ended_tokens, ElementsAre("interrupted", "global"));
 }
 
 TEST_F(GrantPlanTest, CertificateOfAnUnlinkedTokenNeedsARenewal) {

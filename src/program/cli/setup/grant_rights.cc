@@ -9,13 +9,19 @@
 #include <fmt/format.h>
 
 #include "client/connection/messages.h"
+#include "core/auth/check_status.h"
 #include "core/auth/tables.h"
 #include "foundation/base/json.h"
+#include "foundation/wire/granted_token.h"
 #include "foundation/wire/report_keys.h"
 #include "services/registry/records.h"
 
 namespace witan::cli {
 namespace {
+
+std::string rule_text(std::string_view resource, std::string_view name, std::string_view policy) {
+  return fmt::format("{} {} {{ policy = \"{}\" }}\n", resource, json_string(name), policy);
+}
 
 // Each public function adds the rights of one flag.
 class RightsBuilder {
@@ -41,11 +47,14 @@ class RightsBuilder {
     add_service_rule(service, "write");
   }
 
+  // Through their keys, only the checks on the service's private nodes can be told from those of other services.
   void discover(const std::string& service) {
     const bool is_all = service == "*";
     add_prefix(Read, is_all ? std::string(registry::kServices) : registry::service_prefix(service));
-    for (const char* const prefix : {"/witan/checks/", "/witan/checkers/", "/witan/nodes/"}) add_prefix(Read, prefix);
-    rights.keys.push_back({Read, "/witan/settings", ""});
+    add_prefix(Read, std::string(registry::kChecks) + (is_all ? "" : registry::segment(service) + '@'));
+    if (!is_all) rights.keys.push_back({Read, std::string(auth::kCheckStatusRight), ""});
+    for (const std::string_view prefix : {registry::kCheckers, registry::kNodes}) add_prefix(Read, std::string(prefix));
+    rights.keys.push_back({Read, std::string(registry::kSettings), ""});
     is_all ? add_rule("service_prefix", "", "read") : add_service_rule(service, "read");
     add_rule("node_prefix", "", "read");
     add_agent_self();
@@ -59,8 +68,10 @@ class RightsBuilder {
     dns();
   }
 
+  // The observers of an election look up the session of the leader.
   void sessions() {
-    add_rule("session_prefix", "", "write");
+    rights.has_own_sessions = true;
+    add_rule("session_prefix", "", "read");
     add_agent_self();
   }
 
@@ -98,15 +109,19 @@ class RightsBuilder {
     rights.keys.push_back({kind, prefix, client::prefix_end(prefix)});
   }
 
-  // The prefix "/shop/" also gives the znode "/shop", which ZooKeeper's clients read before its children.
-  void add_subtree(KeyGrant::Kind kind, const std::string& prefix) {
-    add_prefix(kind, prefix);
-    const bool has_own_znode = prefix.size() > 1 && prefix.starts_with('/') && prefix.ends_with('/');
-    if (has_own_znode) rights.keys.push_back({kind, prefix.substr(0, prefix.size() - 1), ""});
+  // Both "/shop" and "/shop/" give the key "/shop" and the keys below "/shop/", and neither gives "/shopping".
+  // ZooKeeper's clients read the znode "/shop" before its children. A prefix such as "shop/" has no znode. Some
+  // programs list a prefix without its slash, and need "/shop*".
+  void add_subtree(KeyGrant::Kind kind, const std::string& path) {
+    if (path.ends_with('*')) return add_prefix(kind, path.substr(0, path.size() - 1));
+    const bool is_prefix = path.ends_with('/');
+    add_prefix(kind, is_prefix ? path : path + '/');
+    const bool has_own_key = !is_prefix || (path.size() > 1 && path.starts_with('/'));
+    if (has_own_key) rights.keys.push_back({kind, is_prefix ? path.substr(0, path.size() - 1) : path, ""});
   }
 
   void add_rule(std::string_view resource, std::string_view name, std::string_view policy) {
-    rights.rules.insert(fmt::format("{} {} {{ policy = \"{}\" }}\n", resource, json_string(name), policy));
+    rights.rules.insert(rule_text(resource, name, policy));
   }
 
   // Rules tell capital letters apart, but the catalog and DNS do not.
@@ -128,6 +143,10 @@ Result<> check_service_of_grant(const std::string& service) {
 
 }  // namespace
 
+std::string rule_of_own_sessions(const std::string& role) {
+  return rule_text("session", std::string(wire::kSessionOwnerPrefix) + role, "write");
+}
+
 Result<> check_granted_name(const std::string& name) {
   const auto is_allowed = [](char c) { return absl::ascii_isalnum(c) || c == '-' || c == '_'; };
   if (!name.empty() && name.size() <= 64 && std::ranges::all_of(name, is_allowed)) return {};
@@ -141,7 +160,8 @@ Result<GrantedRights> rights_of_flags(const Arguments& arguments) {
   for (const auto& [flag, add] :
        {std::pair("--read", &Builder::read), {"--write", &Builder::write}, {"--follow", &Builder::follow}}) {
     for (const std::string& prefix : arguments.all(flag)) {
-      if (prefix.empty() || prefix.ends_with('*'))
+      const bool is_misplaced_star = prefix.ends_with('*') && (prefix.size() == 1 || add == &Builder::follow);
+      if (prefix.empty() || is_misplaced_star)
         return fail(Code::Invalid, fmt::format("{} needs a prefix, such as /app/", flag));
       (builder.*add)(prefix);
     }

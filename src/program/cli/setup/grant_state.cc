@@ -53,17 +53,26 @@ Result<ConsulState> read_consul_state(const http::ConsulClient& consul, const st
   return state;
 }
 
+Result<bool> role_has_rules(const http::ConsulClient& consul, const std::string& role) {
+  const wire::JsonDocument found(TRY(consul.call("GET", http::ConsulUrl("acl/role/name/" + role))).body);
+  constexpr const char* kLinks[] = {"Policies", "ServiceIdentities", "NodeIdentities", "TemplatedPolicies"};
+  return std::ranges::any_of(kLinks, [&](const char* field) { return !found.root()[field].items().empty(); });
+}
+
 }  // namespace
 
 Result<GrantState> read_grant_state(const AuthCalls& calls, const http::ConsulClient* consul, const std::string& name) {
   const AuthCalls::Names users = TRY(calls.users());
   GrantState state;
   if (consul != nullptr) state.consul = TRY(read_consul_state(*consul, name));
-  state.can_issue = TRY(calls.can_issue());
+  state.issued = TRY(calls.issue_state(name));
   const AuthCalls::Names roles = TRY(calls.roles());
   for (const std::string& role : roles) {
     const bool may_be_own = role == name || (state.consul && role == local_role_of(name, *state.consul));
-    if (may_be_own) state.roles[role] = TRY(calls.rights_of(role));
+    if (!may_be_own) continue;
+    state.roles[role] = TRY(calls.rights_of(role));
+    const bool has_rules = consul != nullptr && TRY(role_has_rules(*consul, role));
+    if (has_rules) state.consul->roles_with_rules.push_back(role);
   }
   // Each user costs a call, and nobody can hold a role that does not exist.
   for (const std::string& user : users) {

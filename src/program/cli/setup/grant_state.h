@@ -35,13 +35,14 @@ struct ConsulState {
   std::vector<StoredToken> tokens{};
   StoredPolicy policy{};  // with the grant's name
   std::vector<std::string> roles_with_policy{};
+  std::vector<std::string> roles_with_rules{};  // the roles of GrantState that link policies or identities
 };
 
 struct GrantState {
   // The roles by user. Has the other users only if `roles` is not empty.
   std::map<std::string, std::vector<std::string>> users{};
   std::map<std::string, std::vector<KeyGrant>> roles{};  // only NAME and NAME@DATACENTER, if they exist
-  bool can_issue = true;                                 // see AuthCalls::can_issue()
+  IssueState issued{};                                   // of the user with the grant's name
   std::optional<ConsulState> consul{};                   // none: the context has no address of Consul's API
 };
 

@@ -69,7 +69,8 @@ Result<CreatedToken> change_tokens(const http::ConsulClient& consul, const std::
   for (const StoredToken& token : plan.updated_tokens) TRY(update_own_rules(consul, token));
   Result<CreatedToken> created = plan.new_token ? create_token(consul, name, plan) : CreatedToken();
   if (!created) {
-    const bool may_be_too_old = plan.new_token->is_local && !state.can_issue && created.error().code == Code::Refused;
+    const bool may_be_too_old =
+        plan.new_token->is_local && !state.issued.can_issue && created.error().code == Code::Refused;
     if (may_be_too_old) created.error().message += "; a grant in a secondary datacenter needs members newer than 0.4.0";
     return created;
   }
@@ -80,7 +81,7 @@ Result<CreatedToken> change_tokens(const http::ConsulClient& consul, const std::
 
 // Returns the credential id.
 Result<std::string> store_user(const AuthCalls& calls, const GrantState& state, const IssuedUser& user) {
-  if (state.can_issue) return calls.issue(user);
+  if (state.issued.can_issue) return calls.issue(user);
   if (user.only_new) TRY(calls.add_user(user.name, user.password));
   for (const std::string& role : user.roles) TRY(calls.grant_role(user.name, role));
   if (!user.only_new && !user.password.empty()) TRY(calls.change_password(user.name, user.password));
@@ -103,6 +104,7 @@ Result<GrantedCredentials> apply_grant(const AuthCalls& calls, const http::Consu
   if (plan.deletes_role) TRY(calls.delete_role(plan.role));
   if (plan.deletes_user) TRY(calls.delete_user(name));
   GrantedCredentials granted;
+  if (plan.revokes_old) TRY(calls.issue({.name = name, .roles = {}, .revokes_previous = true}));
   if (plan.roles_of_user.empty()) return granted;
   // A simultaneous grant of the same new name must not have its password replaced.
   IssuedUser user{.name = name, .roles = plan.roles_of_user, .only_new = !state.users.contains(name)};
@@ -110,6 +112,8 @@ Result<GrantedCredentials> apply_grant(const AuthCalls& calls, const http::Consu
     granted.password = user.password = fmt::format("{:016x}{:016x}", os::random_seed(), os::random_seed());
     granted.token = token.secret;
     user.token = token.accessor;
+    user.keeps_previous = plan.keeps_old;
+    user.previous_token = plan.kept_token;
   }
   granted.credential_id = TRY(store_user(calls, state, user));
   return granted;
