@@ -1,7 +1,7 @@
 // The frame around the pages: navigation, login, theme, and the state of the connection.
 import { Component, type ReactNode, useEffect, useRef, useState } from "react";
 import { createRoot } from "react-dom/client";
-import { call, setToken, storedToken, useLink } from "./api";
+import { call, type Failure, setToken, storedToken, useLink } from "./api";
 import { visible } from "./bytes";
 import { time } from "./format";
 import { useLive } from "./live";
@@ -129,6 +129,7 @@ function App(): JSX.Element {
   const { visitor } = last;
   const isLost = useLink().lostSince !== undefined;
   const [anonymous, setAnonymous] = useState(false);
+  const [logoutFailure, setLogoutFailure] = useState<string>();
   const main = useRef<HTMLElement>(null);
   const section = PAGES.find(({ name }) => name === (page === "key" ? "keys" : page));
   const View = page === "key" ? KeyPage : section?.View;
@@ -145,7 +146,13 @@ function App(): JSX.Element {
     if (!leaves) return;
     last.owner = undefined;
     ++last.users;
+    // The tab forgets the token in any case, so that the next person at this browser cannot use it.
+    const token = storedToken();
     setToken(null);
+    setLogoutFailure(undefined);
+    call("logout", {}, token).catch((failure: Failure) => {
+      if (failure.status !== 401) setLogoutFailure(failure.message);
+    });
   };
   useEffect(() => {
     document.title = `${section?.title ?? "No such page"} · Witan`;
@@ -182,6 +189,11 @@ function App(): JSX.Element {
           <Notice tone="plain">
             Without access control, Consul's port shows only the keys below <code>{visitor.confined_to}</code>. The
             console on the etcd port has all keys.
+          </Notice>
+        )}
+        {asksLogin && logoutFailure && (
+          <Notice tone="warn">
+            This tab has forgotten your login, but a copy of its token may stay valid. {sentence(logoutFailure)}
           </Notice>
         )}
         {asksLogin && <Login onSkip={() => setAnonymous(true)} />}

@@ -71,6 +71,34 @@ def test_three_members_are_restored_to_a_time_with_a_higher_revision(make_recomm
     assert "nearest targets" in witan("restore", archive, "--to", "2001-01-01 00:00", "--dry-run", code=1)
 
 
+def test_restore_to_an_earlier_moment_keeps_revocations_unless_asked(make_recommended):
+    cluster = make_recommended()
+    operator, (member,) = cluster.operator, cluster.members
+    former, renewed = (cluster.grant(name, "--read", "/shop/") for name in ("former", "renewed"))
+    archive = operator.folder / "archive"
+    operator.witan("archive", archive, "--once")
+    moment = json.loads(operator.witan("put", "/shop/k", "good", "--json"))["revision"]
+    operator.witan("put", "/shop/k", "mistake")
+    operator.witan("archive", archive, "--once")
+    shorter = shutil.copytree(archive, operator.folder / "shorter")
+    operator.witan("grant", "former", "--revoke")
+    operator.witan("grant", "renewed", "--revoke")
+    again = cluster.grant("renewed", "--read", "/shop/", host="again")
+    operator.witan("archive", archive, "--once")
+
+    for flags, works in (("", [False, False, True]), ("--restore-old-credentials true", [True, True, False])):
+        member.wipe()
+        cluster.start(f"--restore-from {archive} --restore-to {moment} --hold-writes 100ms {flags}")
+        assert [app.witan("get", "/shop/k", code=None) == "good" for app in (former, renewed, again)] == works
+
+    # Members whose copies differ in their revocations must not form one cluster.
+    ids = [json.loads(witan("restore", source, "--to", moment, "--data-dir", operator.folder / f"data{number}",
+                            "--json"))["cluster_id"] for number, source in enumerate((archive, archive, shorter))]
+    assert ids[0] == ids[1] != ids[2]
+    max(archive.glob("*.entries")).write_bytes(b"damaged")
+    assert "repeat the revocations" in dry_run(archive, "--to", moment)["warnings"][-1]
+
+
 @pytest.mark.long
 def test_entries_cross_a_narrow_link(make_recommended):
     cluster = make_recommended()
@@ -178,7 +206,8 @@ def test_the_archiver_outlasts_its_tokens_and_a_restore_names_revived_users(tmp_
             revision = json.loads(witan("put", "k", "v", "--json", *root, endpoints=server.endpoint))["revision"]
             witan("auth", "user", "delete", "former", *root, endpoints=server.endpoint)
             assert running.interrupt() == 0
-    assert "the deleted user former exists again" in dry_run(archive, "--to", revision)["warnings"]
+    assert "the deleted user former exists again" in dry_run(archive, "--to", revision, "--old-credentials")["warnings"]
+    assert dry_run(archive, "--to", revision)["warnings"] == []
     assert dry_run(archive)["warnings"] == []
 
 

@@ -361,4 +361,23 @@ def test_backup_of_another_cluster_stays_in_the_bucket(run, store, make_cluster)
         return None
 
     with relay(store, deny_reading) as address:
-        assert "grant s3:GetObject" in json.loads(run("backup", url, "--json", address=address))["warnings"][0]
+        assert "grant s3:GetObject" in run("backup", url, address=address, code=1)
+    assert len(names(store, "two")) == 2
+
+
+@pytest.mark.parametrize("spoilt, whole, colour", [("b.db.new", "b.db", "old"), ("b.db", "b.db.new", "new")])
+def test_bucket_has_a_verified_backup_while_an_object_is_replaced(run, store, spoilt, whole, colour):
+    folder = f"/backups/replaced-{colour}"
+
+    def store_other_bytes(request, _):
+        if request.command != "PUT" or not request.path.endswith(spoilt):
+            return None
+        store.call("PUT", request.path, "-d", "other bytes")
+        return 200, ""
+
+    run("put", "colour", "old")
+    run("backup", f"s3:/{folder}/b.db")
+    run("put", "colour", "new")
+    with relay(store, store_other_bytes) as address:
+        assert "cannot be read back" in run("backup", f"s3:/{folder}/b.db", address=address, code=1)
+    assert run("get", "colour", "--from", f"s3:/{folder}/{whole}") == colour

@@ -11,7 +11,7 @@ import client
 import consul_server
 import harness
 import library_package
-from clients.commands import run_witan, witan
+from clients.commands import witan
 from waiting import eventually, wait_for
 
 # Puts the wall clock five days ahead while the file CLOCK_STEP exists.
@@ -106,19 +106,18 @@ def test_local_times_follow_rules_of_posix(member, monkeypatch):
     assert "is unknown" in witan("get", "k", "--at", local, endpoints=member.endpoint, code=2)
 
 
-def test_an_undo_names_the_backups_of_another_cluster(member, tmp_path):
-    def is_named(server, backup):
-        done = run_witan("undo", "k", "--from", tmp_path / backup, "--yes", endpoints=server.endpoint)
-        assert witan("get", "k", endpoints=server.endpoint) == "saved"
-        return "another cluster" in done.stderr
+def test_an_undo_refuses_the_backups_of_another_cluster_without_access_control(member, tmp_path):
+    def undo(server, backup, code):
+        put(server, b"k", b"present")
+        witan("undo", "k", "--from", tmp_path / backup, "--yes", endpoints=server.endpoint, code=code)
+        return witan("get", "k", endpoints=server.endpoint)
 
     put(member, b"k", b"saved")
     witan("backup", tmp_path / "b.db", endpoints=member.endpoint)
     archive_once(member, tmp_path / "archive")
     with consul_server.cluster(1, tmp_path / "other") as other:
         for backup in ("b.db", "archive"):
-            put(other[0], b"k")
-            assert is_named(other[0], backup) and not is_named(member, backup)
+            assert (undo(other[0], backup, 1), undo(member, backup, 0)) == ("present", "saved")
 
 
 def test_an_undo_replaces_the_keys_of_a_full_prefix_and_names_their_parent(member):

@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import re
 import shlex
 import subprocess
 import threading
@@ -149,7 +150,8 @@ def test_subtree_of_all_apis_returns_under_live_clients_and_access_control(make_
 
     assert "permission denied" in other.witan("undo", "/consul/app/", "--to", before, "--yes", code=1)
     assert "permission denied" in run("history", "/consul/", code=1)
-    assert "add --yes" in run("undo", "/consul/app/", "--to", before)
+    assert "add --yes" in run("undo", "/consul/app/", "--to", before, code=1)
+    assert "nothing was changed" in run("undo", "/consul/app/", "--to", before, "--dry-run")
     assert "Undo" not in "".join(line for line in audit.read_text().splitlines() if "other" not in line)
     report = objects(run("undo", "/consul/app/", "--to", before, "--yes", "--json"))[-1]
     assert (report["applied"], report["leased"], report["lock"]) == (True, 4, 1)
@@ -165,6 +167,37 @@ def test_subtree_of_all_apis_returns_under_live_clients_and_access_control(make_
 
     run("undo", "/consul/app/", "--to", report["before"], "--yes")
     assert host.consul("GET", "/v1/kv/app/flagged").status == 404
+
+
+def test_undo_takes_the_backups_of_ancestors_but_not_of_other_clusters(make_recommended, tmp_path):
+    production, staging = (make_recommended(name=name) for name in ("production", "staging"))
+    run = production.operator.witan
+
+    def undo(backup, *flags, code=0):
+        run("put", "/app/database", "mistake")
+        said = run("undo", "/app/", "--from", tmp_path / backup, "--yes", *flags, code=code)
+        return run("get", "/app/database"), said
+
+    def restore(cluster):
+        cluster.members[0].wipe()
+        cluster.start(f"--restore-from {tmp_path}/production.db --hold-writes 100ms")
+        cluster.operator.retry("witan put /app/database restored")
+
+    for cluster, name in ((production, "production"), (staging, "staging")):
+        cluster.operator.witan("put", "/app/database", name)
+        cluster.operator.witan("backup", tmp_path / f"{name}.db")
+        cluster.operator.witan("archive", tmp_path / name, "--once")
+    for backup in ("staging.db", "staging"):
+        value, said = undo(backup, code=1)
+        assert value == undo(backup, "--from-cluster", "1", code=1)[0] == "mistake" and "another cluster" in said
+        assert undo(backup, *re.search(r"--from-cluster \w+", said)[0].split())[0] == "staging"
+
+    restore(production)
+    assert [undo(backup)[0] for backup in ("production.db", "production")] == ["production"] * 2
+    undo("staging.db", code=1)
+    restore(staging)  # now has the secrets and the keys of production
+    staging.operator.witan("backup", tmp_path / "copy.db")
+    undo("copy.db", code=1)
 
 
 def test_a_reader_undoes_nothing(tmp_path):

@@ -35,6 +35,7 @@ def test_an_undo_that_exceeds_a_quota_changes_nothing(recommended, app):
         operator.witan("quota", "set", "/team/", flag, limit)
         text = app.witan(*undo, "--yes", code=1)
         assert f" {limit} " in text and "Nothing was changed" in text
+        operator.witan("quota", "remove", "/team/", "--bytes", "--memory")
     assert "699 keys" in json.loads(app.witan(*undo, "--json", code=1).splitlines()[-1])["refused"]
 
     operator.witan("quota", "set", "/team/", "--keys", 1000)  # the first page of the console would fit
@@ -44,7 +45,7 @@ def test_an_undo_that_exceeds_a_quota_changes_nothing(recommended, app):
                              **{"from": page["next"]})
         page = json.loads(answer.body)
     assert "1000 keys" in page["error"]
-    assert "add --yes" in app.witan(*undo, "--yes=false")
+    assert "add --yes" in app.witan(*undo, "--yes=false", code=1)
     app.run(f"witan undo /team/app/ --to {before} --yes > /dev/full", code=1)
     assert etcd.prefix(b"/team/app/").kvs == live
 
@@ -92,6 +93,22 @@ def test_an_import_with_one_refused_entry_overwrites_nothing(app):
     assert app.witan("consul", "kv", "get", "app/a") == "live\n"
 
 
+def test_an_import_that_exceeds_a_quota_writes_nothing(recommended, app):
+    entries = [{"key": f"app/many/{number}", "value": b64(b"v" * 10)} for number in range(260)]  # two pages
+    (app.folder / "kv.json").write_text(json.dumps(entries))
+    set_quota = ("quota", "set", "/consul/app/many/")
+    for flag, limit in (("--bytes", 7_600), ("--memory", 90_000), ("--keys", 259)):
+        recommended.operator.witan(*set_quota, "--bytes", "1MiB", "--memory", "1MiB")
+        recommended.operator.witan(*set_quota, flag, limit)
+        said = app.witan("consul", "kv", "import", "@kv.json", code=1)
+        assert "Nothing was imported" in said and f" {limit} " in said
+    assert app.witan("get", "--prefix", "/consul/app/many/") == ""
+    recommended.operator.witan(*set_quota, "--keys", 260, "--bytes", 7_690, "--memory", 100_000)
+    for _ in range(2):  # equal entries need no room
+        assert app.witan("consul", "kv", "import", "@kv.json").count("Imported") == 260
+    assert app.consul("PUT", "/v1/kv-forecast", {"Entries": [{"Key": "other/a"}]}).status == 403
+
+
 def test_an_export_without_the_right_to_all_entries_says_so(app):
     assert "may be incomplete" in app.run("witan consul kv export")
     assert app.execute("witan", "consul", "kv", "export", "app/").stderr.startswith("witan: note: it is unknown")
@@ -115,10 +132,8 @@ def test_an_export_is_without_a_note_only_for_an_administrator_without_denials(r
         assert administrator.execute("witan", "consul", "kv", "export").stderr == ""
 
 
-def test_a_command_names_the_limits_and_policies_that_it_removes(recommended):
+def test_a_command_names_the_policies_that_it_removes(recommended):
     operator = recommended.operator
-    assert "warning" not in operator.run("witan quota set /q/ --keys 5 --bytes 100")
-    assert "--bytes 100 is removed" in operator.run("witan quota set /q/ --keys 6")
     token = json.loads(operator.run("witan consul acl token create -service-identity web -format json"))["AccessorID"]
     assert "these ServiceIdentities" in operator.run(f"witan consul acl token update -id {token} -description x")
 

@@ -446,6 +446,11 @@ def test_login_gives_exactly_the_users_rights_over_tls(page, tmp_path):
         page.click("Save").sees("Version 2")
         assert callers.root.value(b"/app/open") == b"unsaved"
 
+        token = page.driver.execute_script("return sessionStorage.getItem('witan-token')")
+        page.click("Log out").sees("Continue without a login")
+        visit = "return fetch('api/visitor', {method: 'POST', headers: arguments[0]}).then(one => one.status)"
+        eventually(lambda: page.driver.execute_script(visit, {"authorization": f"Bearer {token}"}) == 401)
+
         callers.root.call("UserDelete", name="alice")
         page.open(address, "cluster", "https").type("[name=token]", "unknown", ENTER).sees("The token is unknown")
         page.type("[name=token]", callers.consul_token("ops", 'operator = "read"').token, ENTER).sees("Healthy")

@@ -9,7 +9,7 @@ import harness
 import zk_client as zk
 from clients import consul_agents
 from clients.console_calls import ask, b64, decoded, put
-from clusters.recommended import ETCD_PORT
+from clusters.recommended import CONSUL_PORT, ETCD_PORT
 from scenes import access
 from waiting import eventually
 
@@ -244,3 +244,28 @@ def test_status_names_an_unprotected_peer_port_and_stays_healthy(tmp_path, has_k
         printed = json.loads(access.run(*command, "--json").stdout)
         for status in (printed, console(callers.root, "cluster").json["status"]):
             assert (status["healthy"], status["members"][0].get("unprotected_peer_port")) == (True, port)
+
+
+def test_log_out_ends_the_logins_to_the_console_and_no_other_credential(make_recommended):
+    cluster = make_recommended()
+    app, other = (cluster.grant(name, "--read", "/consul/app/") for name in ("app", "other"))
+
+    def call(name, token, body=None):
+        headers = token and {"Authorization": f"Bearer {token}"}
+        return app.https(ETCD_PORT, "POST", f"/ui/api/{name}", body or {}, headers)
+
+    def log_in(user):
+        return call("login", None, {"user": user.field("user"), "password": user.field("password")}).json["token"]
+
+    def works(token):
+        on_consul_port = app.https(CONSUL_PORT, "GET", "/v1/kv/app/a", None, {"X-Consul-Token": token}).status == 404
+        assert on_consul_port == (call("visitor", token).status == 200)
+        return on_consul_port
+
+    login = {"name": "app", "password": app.field("password")}
+    of_program = app.https(ETCD_PORT, "POST", "/v3/auth/authenticate", login).json["token"]
+    ended, of_other, pasted = log_in(app), log_in(other), app.field("token")
+    assert call("logout", pasted).status == 200 and works(ended)
+    assert call("logout", ended).status == 200 and not works(ended)
+    cluster.members[0].restart()
+    assert [works(token) for token in (ended, log_in(app), of_program, of_other, pasted)] == [False, *[True] * 4]

@@ -97,7 +97,8 @@ def test_clients_go_on_with_their_tokens_and_a_repetition_follows_changes(new, s
     old.ask("DELETE", f"acl/token/{revoked['AccessorID']}")
     old.ask("DELETE", "kv/app/1")
     old.ask("PUT", "kv/app/2", "changed")
-    again = run_import(old, new)
+    again = run_import(old, new, code=3)
+    assert "the deletion of the tokens" in again["not_carried"][0]
     assert counts(again, "written") == {"queries": 1, "KV entries": 1}
     assert counts(again, "surplus") == {"tokens": 1, "KV entries": 1}
     assert again["surplus"] == [f"token {revoked['AccessorID']}", "KV entry app/1"]
@@ -124,6 +125,19 @@ def test_prune_takes_only_the_links_from_the_roles_of_etcd(new, stack, tmp_path)
     assert "ServiceIdentities" not in new.ask("GET", "acl/role/name/both")
     assert new.send("GET", "acl/role/name/consul").status == 404
     assert run_import(old, new, "--prune")["surplus"] == []
+
+
+def test_second_import_fails_while_witan_has_a_token_that_consul_lacks(new, stack, tmp_path):
+    old = start_server(stack, tmp_path, "old")
+    token = old.ask("PUT", "acl/token", {"Policies": [{"Name": "global-management"}]})
+    run_import(old, new)
+    old.ask("DELETE", f"acl/token/{token['AccessorID']}")
+    assert "--prune" in run_import(old, new, code=3)["not_carried"][0]
+    run_import(old, new, "--no-prune")
+    assert new.send("GET", "acl/token/self", token=token["SecretID"]).status == 200
+    run_import(old, new, "--prune")
+    assert new.send("GET", "acl/token/self", token=token["SecretID"]).status == 403
+    run_import(old, new)
 
 
 def warnings_of_dry_run(source, target):
@@ -207,7 +221,7 @@ def test_auth_methods_keep_their_rules_and_tokens(stack, tmp_path):
 
 
 @pytest.mark.long
-def test_token_must_see_everything_and_an_open_target_is_named(sides, stack, tmp_path):
+def test_token_must_see_everything_and_an_open_target_is_refused(sides, stack, tmp_path):
     old, new = sides
     old.ask("PUT", "kv/vault/key", "1")
     old.ask("PUT", "acl/policy", {"Name": "blind", "Rules": 'key_prefix "vault/" { policy = "deny" }'})
@@ -219,7 +233,8 @@ def test_token_must_see_everything_and_an_open_target_is_named(sides, stack, tmp
     assert "without the policy blind" in run_import(old, new, "--prune", token=blind, code=1)
     assert entries(new) == entries(old)
     wide = start_server(stack, tmp_path, "wide", acl=ACL | {"default_policy": "allow"})
-    assert "Consul denies and Witan allows" in run_import(old, wide, "--dry-run", code=3)["not_carried"][0]
+    assert "Consul denies by default and Witan allows" in run_import(old, wide, code=1)
+    assert wide.send("GET", "kv/vault/key").status == 404
 
 
 def test_answer_that_is_marked_as_filtered_prunes_nothing(stack, tmp_path):

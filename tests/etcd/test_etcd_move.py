@@ -14,7 +14,7 @@ import consul_server
 import differential
 import harness
 import zk_client as zk
-from clients.commands import witan
+from clients.commands import run_witan, witan
 from clients.etcd_command import WitanAsEtcd, import_into, restore_into_etcd
 from scenes import access
 from waiting import eventually
@@ -285,7 +285,8 @@ def test_export_names_what_etcd_cannot_hold_and_keeps_the_revision(new_cluster, 
         assert "user name is empty" in witan(
             "export", "etcd", tmp_path / "x", "--endpoints", callers.server.endpoint, code=1
         )
-    report = json.loads(witan("export", "etcd", tmp_path / "etcd.db", "--backup", tmp_path / "witan.db", "--json"))
+    exported = run_witan("export", "etcd", tmp_path / "etcd.db", "--backup", tmp_path / "witan.db", "--json", code=3)
+    report = json.loads(exported.stdout)
     assert [note.split(" are ")[0].split(" become ")[0] for note in report["notes"]] == [
         "ACLs of znodes", "sessions of ZooKeeper", "tokens of Consul", "policies of Consul"]
     assert sorted(os.listdir(tmp_path)) == ["etcd.db", "witan", "witan.db"]

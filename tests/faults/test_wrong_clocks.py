@@ -33,22 +33,23 @@ def test_status_undo_and_restore_warn_of_timestamps_in_the_future(make_recommend
     cluster = make_recommended(1)
     (member,), operator = cluster.members, cluster.operator
 
-    def texts():
+    def texts(code):
         moment = datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
         operator.witan("put", "/shop/order", moment)
         operator.witan("archive", "archive", "--once")
-        lines = ("status", f"undo /shop/ --to {moment}", f"undo /shop/ --from archive --to {moment}",
+        lines = ("status", f"undo /shop/ --to {moment} --dry-run",
+                 f"undo /shop/ --from archive --to {moment} --dry-run",
                  f"restore archive --dry-run --to {moment}")
-        return [operator.run(f"witan {line}") for line in lines]
+        return [operator.run(f"witan {line}", 0 if line == "status" else code) for line in lines]
 
     operator.witan("put", "/shop/first", "1")
     operator.witan("archive", "archive", "--once")
-    assert not any("clock" in text for text in texts())
+    assert not any("clock" in text for text in texts(0))
     with clock_ahead(member, DAY_S):
         member.restart()
     operator.retry("witan put /other 1")
     member.restart()
-    status, *others = texts()
+    status, *others = texts(1)
     assert "in the future, because the clocks were set back" in status
     assert all("this time may select an older state" in text for text in others), others
 

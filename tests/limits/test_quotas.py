@@ -49,7 +49,7 @@ def test_full_prefix_refuses_the_growth_of_each_api(recommended):
         "prefix": "/consul/shop/", "bytes": 15, "keys": 1, "max_bytes": 1024, "max_keys": 1}
 
 
-def test_quota_survives_a_restart_and_can_be_replaced_and_removed(server):
+def test_quota_survives_a_restart_and_keeps_the_limits_that_a_change_omits(server):
     quota(server, "set", "/a/", "--keys", "20")
     with Client(server.endpoint) as etcd:
         for number in range(20):
@@ -60,7 +60,10 @@ def test_quota_survives_a_restart_and_can_be_replaced_and_removed(server):
     assert listed(server) == [{"prefix": "/a/", "bytes": 100, "keys": 20, "max_keys": 20}]
     assert 'witan_prefix_quota_used{prefix="/a/",resource="keys"} 20' in str(ask(server.endpoint, "/metrics"))
     assert "witan quota list" in witan("put", "/a/x", "", endpoints=server.endpoint, code=1)
-    quota(server, "set", "/a/", "--bytes", "104")
+    quota(server, "set", "/a/", "--bytes", "104", "--memory", "1MiB")
+    witan("put", "/a/x", "", endpoints=server.endpoint, code=1)
+    left = json.loads(quota(server, "remove", "/a/", "--keys", "--json"))
+    assert (left.get("max_keys"), left["max_bytes"], left["max_memory"]) == (None, 104, 1 << 20)
     witan("put", "/a/x", "", endpoints=server.endpoint)
     witan("put", "/a/y", "", endpoints=server.endpoint, code=1)
     quota(server, "remove", "/a/")

@@ -19,7 +19,8 @@ UNUSED_SNAPSHOT = (
 @pytest.fixture
 def run_import(tmp_path):
     (tmp_path / "snapshot.0").write_bytes(gzip.decompress(base64.b64decode(UNUSED_SNAPSHOT)))
-    return lambda *flags: subprocess.check_output([harness.require_witan(), "import", "zookeeper", tmp_path, *flags])
+    words = [harness.require_witan(), "import", "zookeeper", tmp_path, "--data-log-dir", tmp_path]
+    return lambda *flags: subprocess.check_output([*words, *flags])
 
 
 def test_unused_zookeeper_is_imported_and_served(run_import, make_cluster):
@@ -30,11 +31,12 @@ def test_unused_zookeeper_is_imported_and_served(run_import, make_cluster):
 
 
 @pytest.mark.usefixtures("run_import")
-def test_import_that_may_lose_znodes_fails_or_warns(tmp_path):
+def test_import_that_may_lose_znodes_fails(tmp_path):
     words = ["import", "zookeeper", tmp_path, "--data-dir", tmp_path / "new"]
     logs = ["--data-log-dir", tmp_path / "logs"]
     (tmp_path / "logs").mkdir()
-    assert "unknown whether the import is whole" in run_witan(*words[:4], tmp_path / "unsure", code=0).stderr
+    assert "name dataLogDir" in witan(*words, code=1)
+    assert "nodes: 4" in run_witan(*words[:3], "--dry-run", code=1).stdout
     assert "has no transaction log" in witan(*words, *logs, code=1)
     (tmp_path / "logs/version-2").mkdir()
     (tmp_path / "snapshot.5").write_bytes(b"ZKSN")

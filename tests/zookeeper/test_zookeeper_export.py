@@ -11,13 +11,13 @@ from test_zookeeper_import import Life, answers, assert_serves, connect, read, s
 import client
 import harness
 import zk_client as zk
-from clients.commands import witan
+from clients.commands import run_witan, witan
 from foreign import curator_programs, zoo_cfg
 from waiting import eventually
 
 
-def export(directory, *flags):
-    return json.loads(witan("export", "zookeeper", directory, "--json", *flags))
+def export(directory, *flags, code=0):
+    return json.loads(run_witan("export", "zookeeper", directory, "--json", *flags, code=code).stdout)
 
 
 @pytest.mark.parametrize("size", [*harness.in_long_run(1), *harness.in_variants_run(3)])
@@ -95,7 +95,7 @@ def test_losses_are_listed_and_files_of_zookeeper_are_not_replaced(make_zookeepe
         etcd.put(b"/leased", b"1", lease=etcd.call("LeaseGrant", TTL=600).ID)
         etcd.put(b"/large", bytes(1_200_000))
     witan("backup", tmp_path / "backup", endpoints=member.endpoint)
-    notes = "".join(export(tmp_path / "out", "--backup", tmp_path / "backup")["notes"])
+    notes = "".join(export(tmp_path / "out", "--backup", tmp_path / "backup", code=3)["notes"])
     assert all(words in notes for words in ("such as plain, second", "such as /leased", "-Djute.maxbuffer=120"))
     assert "move that folder away" in witan("export", "zookeeper", tmp_path / "out", endpoints=member.endpoint, code=1)
 
@@ -104,7 +104,8 @@ def test_user_whose_acls_have_different_passwords_is_named(recommended):
     client = recommended.operator.kazoo()
     for path, user, password in (("/a", "shop", "old"), ("/b", "shop", "new"), ("/c", "one", "x"), ("/d", "one", "x")):
         client.create(path, acl=[make_digest_acl(user, password, all=True)])
-    assert "the ACLs of digest:shop have different passwords" in recommended.operator.run("witan export zookeeper out")
+    said = recommended.operator.run("witan export zookeeper out", code=3)
+    assert "the ACLs of digest:shop have different passwords" in said and "every client can read" in said
 
 
 def test_member_refuses_its_old_data_beside_an_export_until_a_new_import(tmp_path):
@@ -113,7 +114,8 @@ def test_member_refuses_its_old_data_beside_an_export_until_a_new_import(tmp_pat
         export(server.data_dir, "--data-dir", server.data_dir)
         assert server.start().wait_exit(30) != 0 and server.output.wait_for("has gone back to ZooKeeper", 10)
         shutil.rmtree(server.data_dir / "witan")
-        witan("import", "zookeeper", server.data_dir, "--data-dir", server.data_dir / "witan")
+        witan("import", "zookeeper", server.data_dir, "--data-log-dir", server.data_dir,
+              "--data-dir", server.data_dir / "witan")
         server.start().wait_ready()
 
 

@@ -89,7 +89,8 @@ def test_export_returns_after_zookeeper_has_changed_it(make_zookeeper, make_reco
         root.value(zk.set_acl("/shop/kept/key", [zk.Acl(zk.ALL, "x509", "CN=billing")]))
         before = answers(root)
     (original,) = make_zookeeper(kind="zookeeper", start=False)
-    notes = json.loads(operator.witan("export", "zookeeper", original.data_dir, "--json"))["notes"]
+    exported = operator.execute("witan", "export", "zookeeper", original.data_dir, "--json", code=3)
+    notes = json.loads(exported.stdout)["notes"]
     assert [note.split()[-1] for note in notes if "login" in note] == ["digest:shop", "x509:CN=billing"]
     member.wipe()
 

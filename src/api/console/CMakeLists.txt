@@ -23,7 +23,7 @@ witan_module(
   NAME api/console
   SOURCES access.cc browser.cc call.cc catalog.cc cluster.cc console.cc entry_rules.cc holders.cc key_reads.cc
           key_writes.cc mesh.cc recipes.cc report.cc session_end.cc sessions.cc survey.cc walk.cc deleted_keys.cc
-          application_metrics.cc
+          application_metrics.cc logout.cc
   HEADERS browser.h call.h cluster.h console.h entry_rules.h holders.h options.h report.h survey.h walk.h
           testing/test_console.h application_metrics.h
   TESTS console_test.cc application_metrics_test.cc

@@ -86,6 +86,7 @@ Error error_of(const store::Failure& failure);
 Result<> result_of(const node::Outcome& outcome);
 
 // ---- Endpoints. Each reads its fields before it returns.
+Result<> log_out(const CallPtr& call);
 Result<> list_folder(const CallPtr& call);
 Result<> search_keys(const CallPtr& call);
 Result<> list_keys(const CallPtr& call);

@@ -46,7 +46,7 @@ Result<> log_in(const CallPtr& call) {
         access.audit({"console", "login", subject.value_or(""), call->visitor.remote, user, subject ? Done : failure});
         if (is_wrong) return call->finish(fail(Code::Invalid, "the name or the password is wrong"));
         if (!subject) return call->finish(std::unexpected(subject.error()));
-        const std::optional<std::string> token = access.issue_token(*subject);
+        const std::optional<std::string> token = access.issue_token(*subject, api::LoginKind::Console);
         if (!token)
           return call->finish(fail(Code::Unavailable, "this member cannot sign tokens: log in at another one"));
         call->out.field("token", *token);
@@ -61,6 +61,7 @@ struct Endpoint {
 };
 constexpr Endpoint kEndpoints[] = {{"visitor", describe_visitor},
                                    {"login", log_in},
+                                   {"logout", log_out},
                                    {"cluster", show_cluster},
                                    {"load", show_load},
                                    {"folder", list_folder},
@@ -178,7 +179,8 @@ class Console::Impl final : private node::ChangeListener {
     using Outcome = api::AuditRecord::Outcome;
     const bool is_denied = !result && result.error().code == Code::Refused;
     const bool restores = endpoint.serve == restore_keys && !call.document.root()["forecast"];
-    if (!is_denied && endpoint.serve != write_keys && endpoint.serve != end_session && !restores) return;
+    const bool changes = endpoint.serve == write_keys || endpoint.serve == end_session || endpoint.serve == log_out;
+    if (!is_denied && !changes && !restores) return;
     const Outcome failure = is_denied ? Outcome::Denied : Outcome::Failed;
     access_.audit({"console", endpoint.name, call.visitor.subject, call.visitor.remote, call.target,
                    result ? Outcome::Done : failure});

@@ -1,6 +1,6 @@
 witan_module(
   NAME api/consul
-  SOURCES agent.cc catalog.cc check_sealer.cc cluster.cc codec.cc kv.cc member_client.cc queries.cc
+  SOURCES agent.cc catalog.cc check_sealer.cc cluster.cc codec.cc kv.cc kv_forecast.cc member_client.cc queries.cc
           reply.cc router.cc server.cc sessions.cc txn.cc recall.cc
   HEADERS check_sealer.h codec.h context.h member_client.h names.h queries.h reply.h router.h routes.h
           protected_entry.h server.h upstream.h wait.h testing/test_member.h recall.h

@@ -138,6 +138,7 @@ constexpr Route kKvRoutes[] = {
     {.method = "GET", .path = "/v1/kv/", .read = get_kv, .scope = kv_scope},
     {.method = "PUT", .path = "/v1/kv/", .write = put_kv, .missing = "Missing key name"},
     {.method = "DELETE", .path = "/v1/kv/", .write = delete_kv},
+    {.method = "PUT", .path = "/v1/kv-forecast", .call = forecast_entries, .repeatable = true},
 };
 
 }  // namespace

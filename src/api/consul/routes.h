@@ -74,6 +74,8 @@ inline constexpr size_t kMaxRegisteredChecks = 1000;  // in one request to /v1/c
 AgentNode node_for(const View& view, const Request& request, const Registration& registration);
 Result<std::string> node_of_new_session(const Request& request, const View& view);
 
+void forecast_entries(const Request& request, Context& context, Respond respond);  // a route of kv_routes()
+
 std::span<const Route> acl_routes();
 std::span<const Route> agent_routes();
 std::span<const Route> catalog_routes();  // with /v1/health

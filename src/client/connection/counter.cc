@@ -9,6 +9,7 @@
 
 #include "foundation/base/planted.h"
 #include "foundation/base/text.h"
+#include "services/inventory/recipe_keys.h"
 
 namespace witan::client {
 namespace {
@@ -140,7 +141,7 @@ void Counter::send(LeaseId lease) {
     marker_lost_ = unsure_;  // the marker is deleted together with its lease
     if (changed_) return fail_all({Code::Unknown, kLeaseEnded});
     lease_ = lease;
-    marker_ = fmt::format("{}.adds/{:x}-{}", key_, lease, listener_);
+    marker_ = fmt::format("{}{}{:x}-{}", key_, inventory::counter::kAdds, lease, listener_);
     marker_revision_ = 0;
   }
   const std::optional<int64_t> new_value = sum();
@@ -167,7 +168,7 @@ std::optional<int64_t> Counter::sum() const {
 
 // After an overflow, the transaction only checks that the cached value of the counter is current.
 TxnRequest Counter::request(std::optional<int64_t> sum) const {
-  const std::string waiting = key_ + ".adds/waiting";
+  const std::string waiting = fmt::format("{}{}waiting", key_, inventory::counter::kAdds);
   TxnRequest request;
   request.compare = {Compare::mod_revision(key_, CompareResult::Equal, value_revision_),
                      Compare::mod_revision(marker_, CompareResult::Equal, marker_revision_)};
@@ -175,6 +176,9 @@ TxnRequest Counter::request(std::optional<int64_t> sum) const {
     request.success = {{PutRequest{.key = key_, .value = std::to_string(*sum)}},
                        {PutRequest{.key = marker_, .value = fmt::format("{} {}", batch_id_, value_), .lease = lease_}},
                        {RangeRequest{.key = waiting}}};
+    // The marker is absent at the first increment of this object, and after a deletion of the whole prefix.
+    if (marker_revision_ == 0)
+      request.success.push_back({PutRequest{.key = key_ + std::string(inventory::counter::kMark), .value = {}}});
   }
   request.failure = {{RangeRequest{.key = key_}}, {RangeRequest{.key = marker_}}};
   if (conflicts_ >= kPatience) request.failure.push_back({PutRequest{.key = waiting, .value = {}, .lease = lease_}});

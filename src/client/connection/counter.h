@@ -20,7 +20,8 @@
 namespace witan::client {
 
 // The key of the counter contains its value as decimal text; an absent key counts as 0. Marker keys below "<key>.adds/"
-// record which increments were applied. The markers belong to the session's lease.
+// record which increments were applied. The markers belong to the session's lease. The key "<key>.adds/counter" has no
+// lease, and keeps `witan undo` from rolling the counter back.
 //
 // All calls and callbacks run on the loop of the session's Api. Callbacks must not destroy the counter.
 class Counter {

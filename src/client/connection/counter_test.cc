@@ -140,18 +140,19 @@ TEST_F(CounterTest, SumThatDoesNotFitIsRefused) {
   EXPECT_EQ(add(a_, 1), kHighest) << "the value from which the overflow was computed was old";
 }
 
-TEST_F(CounterTest, DestroyedCounterLeavesOnlyItsValue) {
+TEST_F(CounterTest, DestroyedCounterLeavesOnlyItsValueAndItsMark) {
   {
     Counter other(a_.session, "/c", seconds(5));
     EXPECT_EQ(wait([&](Function<void(Result<int64_t>)> done) { other.add(1, std::move(done)); }), 1);
     EXPECT_EQ(add(a_, 1), 2);
-    EXPECT_EQ(etcd_.keys(), 3);
+    EXPECT_EQ(etcd_.keys(), 4);
   }
   loop_.run_for(seconds(1));
-  EXPECT_EQ(etcd_.keys(), 2);
+  EXPECT_EQ(etcd_.keys(), 3);
   a_.session.close();
   loop_.run_for(seconds(1));
-  EXPECT_EQ(etcd_.keys(), 1);
+  EXPECT_EQ(etcd_.keys(), 2);
+  EXPECT_EQ(value(b_), 2);
 }
 
 TEST_F(CounterTest, AcknowledgedIncrementsCountOnce) {

@@ -65,6 +65,7 @@ struct TablesFormat : MessageFormat {
     v.field(11, m.previous.sasl_secret);
     v.field(12, m.previous.credential_id);
     v.field(13, m.previous.token);
+    v.field(15, m.logged_out);
   }
   static void fields(auto& v, Is<Role> auto& m) {
     v.field(1, m.name);
@@ -171,6 +172,10 @@ const Policy* Tables::policy(std::string_view id) const { return find_row(polici
 const Token* Tables::token(std::string_view accessor) const { return find_row(tokens, &Token::accessor, accessor); }
 const LoginRecord* Tables::method(std::string_view name) const { return find_row(methods, &LoginRecord::id, name); }
 const LoginRecord* Tables::binding(std::string_view id) const { return find_row(bindings, &LoginRecord::id, id); }
+
+bool uses_logouts(const Tables& tables) {
+  return std::ranges::any_of(tables.users, [](const User& user) { return user.logged_out != 0; });
+}
 
 bool uses_logins(const Tables& tables) {
   const auto has_template = [](const auto& record) { return !record.links.templates.empty(); };

@@ -113,6 +113,7 @@ struct User {
   std::vector<std::string> roles;
   uint32_t created = 0;
   uint32_t credentials = 0;  // the revision of the password; earlier logins are invalid
+  uint32_t logged_out = 0;   // the revision of the last "Log out"; earlier logins to the console are invalid
 
   // `witan grant` sets these three fields (core C6a).
   std::string sasl_secret{};    // see sasl_secret_of(); as good as the password for DIGEST-MD5
@@ -226,6 +227,8 @@ struct Change {
   uint32_t next_revision() const { return put.revision + 1; }
 };
 
+// True if User::logged_out is set, which needs store::kFeatureOfGrantOwners.
+bool uses_logouts(const Tables& tables);
 // True if a field is set that needs store::kFeatureOfLogins.
 bool uses_logins(const Tables& tables);
 bool uses_logins(const Change& change);

@@ -63,6 +63,12 @@ int64_t Store::longest_lock_ttl_ms() const {
   return present.longest_ttl_ms;
 }
 
+void Store::take_later_access(const auth::Tables& later, uint32_t later_level) {
+  if (later_level > level()) raise_level(later_level);
+  const bool is_valid = state_->access.restore(auth::encode(later));
+  CHECK(is_valid, "the tables of a state are invalid");
+}
+
 void Store::restart_history_at(Revision revision) {
   State& state = *state_;
   CHECK(!state.pins.lowest(), "history is dropped while a reader or snapshot pins it");

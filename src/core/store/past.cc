@@ -24,6 +24,8 @@ Revision Past::revision() const { return state_.revision; }
 Revision Past::oldest() const { return std::max(state_.compacted, Revision(1)); }
 uint32_t Past::level() const { return state_.level(); }
 const BackupRecord& Past::backups() const { return state_.backups; }
+const SkippedRevisions& Past::skipped() const { return state_.restore.skipped; }
+const auth::Settings& Past::access_settings() const { return store_.access()->settings; }
 int64_t Past::memory() const { return present_memory(state_); }
 int64_t Past::memory_quota() const { return state_.settings.memory_quota_bytes; }
 StampLead Past::stamp_lead(WallTime now) const { return lead_.with(state_.largest_stamp, now); }

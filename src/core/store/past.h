@@ -10,8 +10,10 @@
 #include <string>
 #include <string_view>
 #include <vector>
+#include "core/auth/tables.h"
 #include "core/store/quota_limits.h"
 #include "core/store/recovery_commands.h"
+#include "core/store/restore_record.h"
 #include "core/store/stamp_lead.h"
 #include "core/store/types.h"
 
@@ -62,6 +64,8 @@ class Past {
   Revision oldest() const;
   uint32_t level() const;  // the feature level (core C5)
   const BackupRecord& backups() const;
+  const SkippedRevisions& skipped() const;
+  const auth::Settings& access_settings() const;
   // The memory of the data without its history, and the quota; a quota of at most 0 is none.
   int64_t memory() const;
   int64_t memory_quota() const;

@@ -230,6 +230,9 @@ class Store {
   // state. Requires that there are no readers. Error: Invalid (the revision would be too high); the store is unchanged.
   // A `plan` with a jump requires a bump. A plan that holds writes raises the feature level to kFeatureOfRestores.
   Result<> begin_cluster(uint64_t cluster_id, int64_t revision_bump, const RestorePlan& plan = {});
+  // Replaces the users, roles, policies and tokens by those of a later state of the same cluster, whose feature level
+  // is `later_level`. Raises the level to that number. Must precede begin_cluster().
+  void take_later_access(const auth::Tables& later, uint32_t later_level);
 
  private:
   // Deletes the history, and continues with an empty revision at `revision`.

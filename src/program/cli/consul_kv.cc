@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "core/auth/tables.h"
+#include "foundation/base/crc32c.h"
 #include "foundation/http/consul_error.h"
 #include "foundation/os/input_file.h"
 #include "foundation/wire/json.h"
@@ -83,6 +84,27 @@ void warn_of_partial_export(const ConsulClient& client, const std::string& prefi
     // No answer shows a denial inside the prefix.
     print_error("witan: note: it is unknown whether a narrower rule hides entries from you");
   }
+}
+
+// Asks whether all entries fit the quotas of their prefixes. A real Consul and earlier releases lack the route.
+Result<> check_room_for_import(const ConsulClient& client, const std::vector<KvPair>& pairs) {
+  constexpr size_t kPageEntries = 256;
+  constexpr size_t kPageKeyBytes = 64 << 10;  // JSON may need six bytes for each, and a request has 512 KiB
+  std::string growth = "[]";
+  for (size_t next = 0; next < pairs.size();) {
+    wire::JsonWriter out;
+    out.open('{').key("Growth").raw(growth).key("Entries").open('[');
+    for (size_t count = 0, bytes = 0; next < pairs.size() && count < kPageEntries && bytes < kPageKeyBytes; ++count) {
+      const KvPair& pair = pairs[next++];
+      out.open('{').field("Key", pair.key).field("Size", pair.value.size());
+      out.field("Checksum", crc32c(pair.value)).close('}');
+      bytes += pair.key.size();
+    }
+    const auto page = client.call("PUT", ConsulUrl("kv-forecast"), out.close(']').close('}').take());
+    if (!page && (page.error().code == Code::NotFound || http::consul_status(page.error()) == 404)) return {};
+    growth = TRY(in_context("Error! Nothing was imported", page)).body;
+  }
+  return {};
 }
 
 // Lets the server judge the name of each entry, the right to write it, and the largest value. The condition of these
@@ -186,6 +208,7 @@ Result<int> consul_kv_import(const ConsulClient& client, const GoFlags& flags) {
   TRY(in_context(malformed, document.check()));
   const ConsulClient writer = client.with_one_connection();
   TRY(rehearse_import(writer, pairs));
+  TRY(check_room_for_import(writer, pairs));
   for (const KvPair& pair : pairs) {
     const ConsulUrl url = ConsulUrl("kv/" + pair.key).with("flags", pair.flags);
     const Result<bool> written = in_context(kImportFailed + pair.key, writer.change("PUT", url, pair.value));

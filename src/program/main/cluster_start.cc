@@ -96,6 +96,7 @@ Result<BackupReader> backup_reader_of(const config::Config& config) {
   Restore restore{.file = cluster.restore_from,
                   .key_file = cluster.restore_key_file,
                   .history = cluster.restore_history,
+                  .has_old_credentials = cluster.restore_old_credentials,
                   .new_history = founding::history_options(cluster),
                   .target = config};
   if (!cluster.restore_to.empty()) restore.to = TRY(cli::parse_moment("--restore-to", cluster.restore_to));

@@ -44,6 +44,7 @@ struct Restore {
   undo::Moment to{};  // these three are for an archive
   std::string key_file{};
   std::string history{};
+  bool has_old_credentials = false;  // users and tokens are those of `to`, and not those at the end of the archive
   bool json = false;
   bool has_name = false;  // as in ImportEtcd
   node::HistoryOptions new_history{};

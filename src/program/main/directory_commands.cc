@@ -109,6 +109,7 @@ Invocation read_consul_import(const Parsed& parsed) {
                             .target_context = arguments.text("--to-context"),
                             .target_token_file = arguments.text("--to-token-file"),
                             .prunes = arguments.has("--prune"),
+                            .keeps_surplus = arguments.has("--no-prune"),
                             .dry_run = arguments.has("--dry-run"),
                             .json = arguments.has("--json")};
   for (const char* const flag : {"token-file", "ca-file", "client-cert", "client-key"}) {
@@ -122,6 +123,7 @@ Result<Invocation> read_restore(const Parsed& parsed) {
   Restore options{.file = arguments.text("FILE"),
                   .key_file = arguments.text("--key-file"),
                   .history = arguments.text("--history"),
+                  .has_old_credentials = arguments.has("--old-credentials"),
                   .json = arguments.has("--json"),
                   .new_history = TRY(history_options_of(arguments))};
   if (arguments.has("--to")) options.to = TRY(cli::parse_moment("--to", arguments.text("--to")));
@@ -208,9 +210,12 @@ CommandRow consul_import() {
                      {"--client-cert", DataFlag::Text, "a certificate for both sides", "FILE"},
                      {"--client-key", DataFlag::Text, "its private key", "FILE"},
                      {"--prune", DataFlag::Switch, "also delete the records of Witan that Consul lacks"},
+                     {"--no-prune", DataFlag::Switch,
+                      "accept the tokens, other ACL records and intentions that Consul lacks"},
                      {"--dry-run", DataFlag::Switch, "only count the differences"},
                      kReportAsJson},
-      .exit_codes = {{"3", "a record was not copied, or the copy is less protected than the original"}}};
+      .exit_codes = {{"3", "a record was not copied, or Witan has a token that Consul may have deleted"}},
+      .rules = {{"--no-prune", DataRule::IdleWith, "--prune"}}};
   return {declared, read_consul_import};
 }
 
@@ -237,6 +242,8 @@ Family restore_command() {
                      {"--to", DataFlag::Text, "the moment in an archive (default: the newest one)", cli::kMomentHelp},
                      {"--key-file", DataFlag::Text, cli::kKeyFileHelp, "FILE"},
                      {"--history", DataFlag::Text, cli::kHistoryFlagHelp, "ID"},
+                     {"--old-credentials", DataFlag::Switch,
+                      "also take back the changes of users and tokens after --to"},
                      kReportAsJson,
                      kCheckOnly,
                      kBumpRevision,
@@ -244,6 +251,7 @@ Family restore_command() {
                      kHoldWrites,
                      kFileOfServe},
       .rules = {{kFlagsOfNewMember, DataRule::IdleWith, "--dry-run"},
+                {"--old-credentials", DataRule::IdleWithout, "--to"},
                 {"--config --bump-revision --end-sessions --hold-writes", DataRule::IdleWith, "--dry-run"}}};
   return {
       "restore",

@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "program/cli/terminal.h"
 #include "program/migrate/zookeeper/directory.h"
 #include "program/migrate/zookeeper/make_store.h"
 #include "program/migrate/zookeeper/report.h"
@@ -32,13 +31,9 @@ Result<std::string> create_data_directory(const ImportZookeeper& options, const 
       target.data_dir, target.name, identity.cluster_id, revision.value, plan.text());
 }
 
-// A snapshot without any log may be all that the operator has, and releases have imported it. So that gets a warning.
-Result<> judge_files(env::Disk& disk, const zookeeper::Options& source, const zookeeper::Imported& imported) {
+Result<> check_complete(env::Disk& disk, const zookeeper::Options& source, const zookeeper::Imported& imported) {
   TRY(zookeeper::check_skipped_snapshots(disk, source, imported));
-  Result<> has_logs = zookeeper::check_has_logs(disk, source, "--data-log-dir");
-  if (has_logs || !source.data_log_dir.empty()) return has_logs;
-  cli::print_error("witan: warning: it is unknown whether the import is whole: " + has_logs.error().message);
-  return {};
+  return zookeeper::check_has_logs(disk, source, "--data-log-dir");
 }
 
 }  // namespace
@@ -53,18 +48,17 @@ Result<> import_zookeeper(const ImportZookeeper& options, const node::DiskContex
   }
   const zookeeper::Options source{.data_dir = options.data_dir, .data_log_dir = options.data_log_dir};
   auto imported = TRY(zookeeper::read_directory(context.disk, source));
-  const Result<> complete = judge_files(context.disk, source, imported);
-  if (!complete && options.target) return complete.error();
+  Result<> complete = check_complete(context.disk, source, imported);
   if (!options.target) {
-    // A dry run also serves to look into a single snapshot.
-    if (!complete) cli::print_error("witan: warning: an import would fail: " + complete.error().message);
+    // A dry run also serves to look into a single snapshot, so it prints the data before it fails.
     if (options.json) {
       zookeeper::write_json(imported, write);
     } else {
       write(zookeeper::describe(imported));
     }
-    return {};
+    return complete;
   }
+  TRY(complete);
   const std::string result = TRY(create_data_directory(options, context, imported));
   TRY(supersede_export(context.disk, options.data_dir, options.target->data_dir));
   write(zookeeper::describe(imported) + result);

@@ -40,10 +40,42 @@ const archive::Files& latest_history(const cli::Histories& histories) {
   return std::ranges::max_element(histories, {}, end_of)->second;
 }
 
-// Null if the newest state cannot be restored.
-auth::TablesPtr newest_tables(archive::Replayer replayer, const archive::Files& files) {
-  const auto newest = replayer.restore(archive::Target::newest(files));
-  return newest ? (*newest)->access() : nullptr;
+// The users, roles, policies and tokens at the end of an archive.
+struct LastAccess {
+  auth::TablesPtr tables;
+  uint32_t level = 0;
+  archive::Point point;
+};
+
+// If the newest files are damaged, reads the last state before them. Each failed attempt excludes a further file.
+// Requires that `replayer` has restored a state, so that a window remains.
+Result<LastAccess> read_last_access(archive::Replayer replayer) {
+  while (true) {
+    const std::vector<archive::Window> windows = replayer.windows();
+    if (windows.empty()) return fail(Code::Unavailable, "the files of the archive were deleted meanwhile; try again");
+    const auto last = replayer.restore({archive::Target::Kind::Index, static_cast<int64_t>(windows.back().last.index)});
+    if (last) return LastAccess{(*last)->access(), (*last)->level(), archive::point_of(**last)};
+    const std::vector<archive::Window> left = replayer.windows();
+    const bool has_excluded = left.empty() || left.back().last != windows.back().last;
+    if (last.error().code != Code::OutOfRange || !has_excluded) return last.error();
+  }
+}
+
+// Gives the restored state the credentials of the archive's end, so that a revocation outlives the restore. The whole
+// tables are taken, because their records refer to each other, and because a permission that was taken away must stay
+// away, too. Only access control is never switched off by this step.
+void keep_revocations(node::Backup& backup, const LastAccess& last) {
+  auth::Tables tables = *last.tables;
+  if (backup.store->access()->settings.enabled) {
+    tables.settings.enabled = true;
+    tables.settings.trial = false;
+  }
+  backup.store->take_later_access(tables, last.level);
+  // The copies of an archive may end at different moments. Members that have read different tables have different
+  // states, so the checksum must keep them from forming one cluster (core B7).
+  const uint64_t checksum = get_fixed64(backup.checksum.data()) + backup.store->digest().low + last.level;
+  backup.checksum.clear();
+  put_fixed64(backup.checksum, checksum);
 }
 
 }  // namespace
@@ -70,14 +102,22 @@ Result<node::Backup> read_archive(const Restore& options, env::Disk& disk, Resto
 
   std::vector<std::string> warnings = replayer.damage();
   const int64_t lead_ms = TRY(cli::lead_behind(options.to, target, replayer));
-  if (lead_ms != 0) warnings.push_back(undo::ambiguous_time_warning(lead_ms));
-  if (const auth::TablesPtr newest = options.to.is_empty() ? store.access() : newest_tables(replayer, files)) {
-    std::ranges::copy(revived_credentials(*store.access(), *newest), std::back_inserter(warnings));
-  } else {
-    warnings.emplace_back(
-        "the end of the archive is unreadable: users and tokens that were deleted later may exist again");
-  }
+  if (lead_ms != 0) return undo::ambiguous_time(lead_ms);
   report.text += fmt::format("replayed up to {}\n", text_of(archive::point_of(store)));
+  if (!options.to.is_empty()) {
+    const LastAccess last = TRY(read_last_access(replayer));
+    if (last.point != archive::newest_of(files).end) {
+      warnings.push_back(fmt::format("the archive is unreadable after {}: repeat the revocations after that moment",
+                                     text_of(last.point)));
+    }
+    if (options.has_old_credentials) {
+      std::ranges::copy(revived_credentials(*store.access(), *last.tables), std::back_inserter(warnings));
+    } else if (last.tables->revision > store.access()->revision) {
+      keep_revocations(backup, last);
+      report.text += fmt::format("users, roles, policies and tokens are those of {}\n", text_of(last.point));
+      report.json.field("credentials_revision", last.point.revision);
+    }
+  }
   for (const std::string& warning : warnings) report.text += fmt::format("warning: {}\n", printable(warning));
   report.json.field("time", archive::exact_time_text(store.largest_stamp())).field("warnings", warnings);
   return backup;

@@ -139,7 +139,8 @@ States states_of(const Invocation& in, const std::string& name) {
   if (in.status) return {{"--json", in.status->json}};
   if (in.cert) return {{"--json", in.cert->json}};
   if (const auto& it = in.import_consul)
-    return {{"--json", it->json}, {"--prune", it->prunes}, {"--dry-run", it->dry_run}};
+    return {
+        {"--json", it->json}, {"--prune", it->prunes}, {"--no-prune", it->keeps_surplus}, {"--dry-run", it->dry_run}};
   if (const auto& it = in.import_zookeeper) {
     return {{"--json", it->json}, {"--dry-run", !it->target}, {"--end-sessions", it->new_history.end_sessions}};
   }
@@ -150,6 +151,7 @@ States states_of(const Invocation& in, const std::string& name) {
             {"--end-sessions", it->new_history.end_sessions}};
   }
   if (const auto& it = in.restore) {
+    if (name == "--old-credentials") return {{name, it->has_old_credentials}};
     return {{"--json", it->json}, {"--dry-run", !it->target}, {"--end-sessions", it->new_history.end_sessions}};
   }
   if (const auto& it = in.recover) {

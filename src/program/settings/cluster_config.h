@@ -29,6 +29,7 @@ struct ClusterConfig {
   std::string restore_to;
   std::string restore_history;
   std::string restore_key_file;
+  bool restore_old_credentials = false;
   std::string restore_log_dir;             // dataLogDir, if restore_from is a dataDir of ZooKeeper
   std::set<std::string> restore_founders;  // empty: those of the file
   bool end_sessions = true;                // these three as in node::HistoryOptions

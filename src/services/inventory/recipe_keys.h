@@ -54,6 +54,11 @@ inline constexpr std::string_view kRoot = ".~v1/";
 inline constexpr std::string_view kIds = "id/";  // below kRoot
 }  // namespace messaging
 
+namespace counter {
+inline constexpr std::string_view kAdds = ".adds/";
+inline constexpr std::string_view kMark = ".adds/counter";  // has no lease, so that an undo recognizes an idle counter
+}  // namespace counter
+
 namespace synchronization {
 inline constexpr std::string_view kSharedMutex = "/shared-mutex.v1/";
 inline constexpr std::string_view kExclusive = "exclusive/";  // below kSharedMutex

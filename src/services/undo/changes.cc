@@ -8,6 +8,7 @@
 #include <utility>
 #include "core/auth/rights.h"
 #include "foundation/wire/json.h"
+#include "services/undo/ancestry.h"
 #include "services/undo/key_state.h"
 
 namespace witan::undo {
@@ -71,6 +72,7 @@ Result<Location> locate(const store::Past& past, const Moment& moment, WallTime 
   TRY(check_in_history(past, *found));
   Location location{*found, past.time_of(*found).ms, past.revision(), past.backups().history, past.memory()};
   if (moment.time_ms) location.stamp_lead_ms = lead_behind_time(past.stamp_lead(now), {*moment.time_ms}, now);
+  if (moment.is_empty() && past.may_do_everything()) location.ancestry = ancestry_of(past);
   return location;
 }
 
@@ -78,11 +80,11 @@ int64_t lead_behind_time(const store::StampLead& lead, WallTime time, WallTime n
   return time < lead.until && time <= now ? lead.ms : 0;
 }
 
-std::string ambiguous_time_warning(int64_t stamp_lead_ms) {
-  return fmt::format(
-      "the times of writes were up to {} s ahead of the clock, so this time may select an older state than you mean: "
-      "check the revision with `witan history`",
-      stamp_lead_ms / 1000);
+Error ambiguous_time(int64_t stamp_lead_ms) {
+  return {Code::OutOfRange,
+          fmt::format("the times of writes were up to {} s ahead of the clock, so this time may select an older state "
+                      "than you mean: name a revision from `witan history`",
+                      stamp_lead_ms / 1000)};
 }
 
 // The history is ordered by revision, so the changes of other prefixes must be examined, too. They count towards the

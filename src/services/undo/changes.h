@@ -24,7 +24,8 @@ Result<Location> locate(const store::Past& past, const Moment& moment, WallTime 
 // different states, and only the user knows which is meant. So a time is not refused like an age, but gets a warning.
 // Returns Location::stamp_lead_ms. A time after `now` can only be a stamp.
 int64_t lead_behind_time(const store::StampLead& lead, WallTime time, WallTime now);
-std::string ambiguous_time_warning(int64_t stamp_lead_ms);
+// For the commands that would take back more than the user means.
+Error ambiguous_time(int64_t stamp_lead_ms);
 
 // Errors of both: denied(); OutOfRange.
 Result<ChangesPage> list_changes(const store::Past& past, const ChangesRequest& request);

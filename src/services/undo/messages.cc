@@ -19,6 +19,20 @@ struct HistoryFormat : MessageFormat {
     v.field(2, m.time_ms);
     v.field(3, m.ago_ms);
   }
+  static void fields(auto& v, Is<Creation> auto& m) {
+    v.field(1, m.key);
+    v.field(2, m.revision);
+    v.field(3, m.time_ms);
+  }
+  static void fields(auto& v, Is<store::SkippedRevisions::Span> auto& m) {
+    v.field(1, m.after);
+    v.field(2, m.before);
+  }
+  static void fields(auto& v, Is<Ancestry> auto& m) {
+    v.field(1, m.secret_digest);
+    v.field(2, m.restores);
+    v.field(3, m.old_keys);
+  }
   static void fields(auto& v, Is<Location> auto& m) {
     v.field(1, m.revision);
     v.field(2, m.time_ms);
@@ -26,6 +40,7 @@ struct HistoryFormat : MessageFormat {
     v.field(4, m.history);
     v.field(5, m.memory);
     v.field(6, m.stamp_lead_ms);
+    v.field(7, m.ancestry);
   }
   static void fields(auto& v, Is<ChangesRequest> auto& m) {
     v.field(1, m.prefix);
@@ -69,6 +84,7 @@ struct HistoryFormat : MessageFormat {
     v.field(9, m.lock_index);
     v.field(10, m.sequence, store::Revert::kMaxSequence);
     v.field(11, m.parents);
+    v.field(12, m.is_counter);
   }
   static void fields(auto& v, Is<BackupPage> auto& m) {
     v.field(1, m.keys);
@@ -163,7 +179,8 @@ constexpr std::array<EffectText, kEffects> kEffectTexts = {{
     {"leased", "owned by a lease or session, then or now"},
     {"lock", "the state of a lock or semaphore of Consul"},
     {"recipe",
-     "part of a queue, configuration or placement, which only `witan undo` of its whole deletion brings back"},
+     "a counter, or part of a queue, configuration or placement, which only `witan undo` of its whole deletion brings "
+     "back"},
     {"members", "kept by the members; `consul snapshot restore` brings back the catalog"},
     {"unknown_acl",
      "deleted before the cluster recorded ACLs; name a backup with --from. The ACL of a parent without a key needs "

@@ -27,6 +27,20 @@ struct Moment {
   bool is_empty() const { return !revision && !time_ms && !ago_ms; }
 };
 
+// The creation of a key. Its revision and time survive compactions and restores.
+struct Creation {
+  std::string key;
+  Revision revision;
+  int64_t time_ms = 0;
+};
+
+// The facts by which a client recognizes the backups of a cluster and of its ancestors (ancestry.h).
+struct Ancestry {
+  std::string secret_digest{};  // of the secret that signs logins; empty if the cluster never had access control
+  std::vector<store::SkippedRevisions::Span> restores{};  // the newest first
+  std::vector<Creation> old_keys{};                       // some keys that are older than the newest restore
+};
+
 struct Location {
   Revision revision;
   int64_t time_ms = 0;  // of that revision; 0: unknown
@@ -34,8 +48,9 @@ struct Location {
   // Earlier releases do not send these two.
   std::optional<uint64_t> history{};  // see store::BackupRecord
   int64_t memory = 0;                 // of the present data, in bytes
-  // Not 0 if a time was given, and stamps after that time were so far ahead of the clock. See ambiguous_time_warning().
+  // Not 0 if a time was given, and stamps after that time were so far ahead of the clock. See ambiguous_time().
   int64_t stamp_lead_ms = 0;
+  Ancestry ancestry{};  // only for root, and only in the response to an empty moment
 };
 
 // ---- Changes
@@ -111,6 +126,7 @@ struct KeyState {
   uint64_t lock_index = 0;
   int64_t sequence = 0;
   std::vector<Parent> parents{};
+  bool is_counter = false;  // only in a BackupPage; see counters.h
 
   size_t bytes() const;
 };

@@ -12,6 +12,7 @@
 #include "core/store/feature_level.h"
 #include "services/discovery/rows.h"
 #include "services/undo/changes.h"
+#include "services/undo/counters.h"
 #include "services/undo/forecast.h"
 #include "services/undo/key_state.h"
 #include "services/undo/parents.h"
@@ -218,6 +219,19 @@ class PagePlanner {
     return std::ranges::count(memo_.deletions, lives.back().deleted) > 0 ? std::optional(lives.back()) : std::nullopt;
   }
 
+  // Gives `wanted` the value that the counter had at its deletion. Returns false if the counter must stay as it is,
+  // because the undo would then lower it.
+  bool settle_counter(std::string_view key, std::optional<KeyState>& wanted,
+                      const std::optional<KeyState>& shown) const {
+    if (!wanted) return false;
+    const store::Version* const deleted = deleted_counter(past_, key, request_.to, preview_revision());
+    // The history may lack the life of the key that the backup has, and know only a later life with lower numbers.
+    const bool backup_is_higher = request_.backup && deleted != nullptr && deleted->create_revision > request_.to &&
+                                  is_higher_number(wanted->value.view(), deleted->value.view());
+    if (deleted != nullptr && !backup_is_higher) wanted->value = deleted->value;
+    return !shown || (deleted != nullptr && is_higher_number(wanted->value.view(), shown->value.view()));
+  }
+
   // Returns the step for a key, with a write if the key can be restored now. Returns nullopt if there is nothing to
   // undo.
   std::optional<Decision> decide(std::string_view key) {
@@ -230,12 +244,17 @@ class PagePlanner {
     std::optional<KeyState> wanted = wanted_state(key, at);
     const std::optional<KeyState> shown = state_at(past_, key, preview_revision());
     if (!wanted && !shown) return decide_implied(key);
-    if (have_same_content(wanted, shown) || (request_.only_deleted && shown)) return std::nullopt;
+    if (request_.only_deleted && shown) return std::nullopt;
+    const bool differs = !have_same_content(wanted, shown);
+    const bool is_of_counter = is_counter(past_, key) || (wanted && wanted->is_counter);
+    const bool is_wanted = is_of_counter ? settle_counter(key, wanted, shown) : differs;
+    if (!differs && !is_wanted) return std::nullopt;
+    if (!wanted && is_counter_mark(key)) return std::nullopt;
 
     const auto left_out = [key](Effect why) { return Decision{{std::string(key), why}}; };
     if (key.starts_with(kMemberKeys)) return left_out(Effect::Members);
     if (const std::optional<Effect> obstacle = obstacle_between(wanted, shown)) return left_out(*obstacle);
-    if (recipe && !life) return left_out(Effect::Recipe);
+    if ((recipe && !life) || !is_wanted) return left_out(Effect::Recipe);
 
     Decision decision{{std::string(key), shown ? Effect::Change : Effect::Create}};
     if (!wanted) decision.step.effect = Effect::Delete;
@@ -366,6 +385,7 @@ BackupPage read_backup_page(const store::Past& backup, const UndoRequest& reques
     if (state) {
       counters.complete(*state, request.to);
       if (!state->obstacle && recipe_of(backup, keys[i])) state->obstacle = Effect::Recipe;
+      state->is_counter = is_counter(backup, keys[i]);
       bytes += state->bytes();
     }
     std::optional<std::string> acl = state ? std::nullopt : implied_acl_at(backup, keys[i], request.to);

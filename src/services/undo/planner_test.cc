@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,6 +15,7 @@
 #include "core/store/feature_level.h"
 #include "core/store/testing/tester.h"
 #include "foundation/base/rng.h"
+#include "services/undo/ancestry.h"
 #include "services/undo/changes.h"
 #include "services/undo/forecast.h"
 #include "services/undo/page_order.h"
@@ -186,6 +188,94 @@ TEST(UndoAfterUpgrade, AZnodeWithAnUnknownAclNeedsABackup) {
   EXPECT_EQ(world.undo("", 3), "unknown_acl /a; create plain; ");
   EXPECT_EQ(world.run(world.request("", 3), backup.get()), "create /a; ");
   EXPECT_EQ(world.contents(), contents);
+}
+
+// The libraries of 0.6.0 write no lasting mark, so only the history has their markers.
+TEST_F(Undo, ACounterIsNeverRolledBackOrDeleted) {
+  const int64_t empty = now();
+  put("/a/ids", "1");
+  put("/a/plain", "1");
+  const int64_t before = now();
+  put("/a/ids.adds/1-1");
+  put("/a/ids", "4");
+  put("/a/plain", "4");
+  remove("/a/ids.adds/1-1");
+  EXPECT_EQ(undo("/a/", before), "recipe /a/ids; change /a/plain; ");
+  put("/a/ids.adds/counter");
+  EXPECT_EQ(undo("/a/", empty), "recipe /a/ids; delete /a/plain; ");
+  EXPECT_EQ(store.get("/a/ids")->value.view(), "4");
+}
+
+TEST_F(Undo, ADeletedCounterReturnsWithItsHighestValue) {
+  put("/a/ids.adds/counter");
+  put("/a/ids", "1");
+  const int64_t before = now();
+  const auto backup = store::restore(snapshot_of(store)).value();
+  for (const store::Store* const source : {static_cast<store::Store*>(nullptr), backup.get()}) {
+    const std::string last = source == nullptr ? "10" : "20";
+    put("/a/ids", last);
+    erase_all("/a/");
+    EXPECT_EQ(run(request("/a/", before), source), "create /a/ids; create /a/ids.adds/counter; ");
+    EXPECT_EQ(store.get("/a/ids")->value.view(), last);
+    remove("/a/ids");
+    put("/a/ids", "2");  // a running program begins again
+    EXPECT_EQ(run(request("/a/", before), source), "change /a/ids; ");
+    EXPECT_EQ(store.get("/a/ids")->value.view(), last);
+  }
+}
+
+TEST_F(Undo, ACounterThatOnlyTheBackupMarksStays) {
+  put("/a/ids", "1");
+  put("/a/ids.adds/1-1");
+  remove("/a/ids.adds/1-1");
+  const int64_t before = now();
+  const auto backup = store::restore(snapshot_of(store)).value();
+  put("/a/ids", "7");
+  must(store::Compact{store.revision()});
+  while (store.compact_step(SIZE_MAX)) {
+  }
+  EXPECT_EQ(run(request("/a/", before), backup.get()), "recipe /a/ids; ");
+}
+
+// A state with the key "/k", which was created at `time_ms`.
+std::unique_ptr<store::Store> cluster_begun_at(int64_t time_ms) {
+  auto state = std::make_unique<store::Store>();
+  state->apply(1, {.header = {.stamp = {time_ms}}, .body = store::Put{.key = "/k"}}, false);
+  return state;
+}
+
+std::unique_ptr<store::Store> restored_from(store::Store& source, int64_t revision_bump) {
+  std::unique_ptr<store::Store> state = store::restore(snapshot_of(source)).value();
+  EXPECT_TRUE(state->begin_cluster(7, revision_bump));
+  return state;
+}
+
+bool is_foreign_to(const store::Store& cluster, const store::Store& backup) {
+  const Location newest = decode<Location>(encode(locate(store::Past(cluster), {}, {}).value()).view()).value();
+  return is_foreign(store::Past(backup), 1, {.id = 2, .newest = newest});
+}
+
+TEST(Ancestry, AncestorsAreNotForeignButDescendantsSiblingsAndStrangersAre) {
+  const auto first = cluster_begun_at(1000);
+  const auto second = restored_from(*first, 100);
+  const auto third = restored_from(*second, 100);
+  const auto sibling = restored_from(*first, 200);
+  EXPECT_FALSE(is_foreign_to(*second, *first));
+  EXPECT_FALSE(is_foreign_to(*third, *first));
+  EXPECT_FALSE(is_foreign_to(*third, *second));
+  EXPECT_TRUE(is_foreign_to(*second, *third));
+  EXPECT_TRUE(is_foreign_to(*third, *sibling));
+  EXPECT_TRUE(is_foreign_to(*second, *cluster_begun_at(2000)));
+}
+
+TEST(Ancestry, ASourceThatOutlivesTheRestoreIsForeign) {
+  constexpr int64_t kRestoreMs = 1'800'000'000'000;
+  const auto source = cluster_begun_at(kRestoreMs - 2000);
+  const auto copy = restored_from(*source, kRestoreMs * store::kRevisionsPerMs);
+  source->apply(2, {.header = {.stamp = {kRestoreMs - 1000}}, .body = store::Put{.key = "/lost"}}, false);
+  EXPECT_FALSE(is_foreign_to(*copy, *source));
+  source->apply(3, {.header = {.stamp = {kRestoreMs + 1000}}, .body = store::Put{.key = "/later"}}, false);
+  EXPECT_TRUE(is_foreign_to(*copy, *source));
 }
 
 TEST_F(Undo, AQueueReturnsOnlyWholeAndAsItWasAtItsDeletion) {

@@ -216,6 +216,7 @@ constexpr GuardRow kGuardRows[] = {
     {"GET", "/v1/kv/", key_read},
     {"PUT", "/v1/kv/", key_write},
     {"DELETE", "/v1/kv/", key_delete},
+    {"PUT", "/v1/kv-forecast", by_endpoint},
     {"PUT", "/v1/txn", by_endpoint},
     {"GET", "/v1/health/service/", by_endpoint},
     {"GET", "/v1/health/checks/", by_endpoint},

@@ -69,10 +69,10 @@ void AccessControl::verify(Login login, Function<void(Result<std::string>)> done
   passwords_.verify(login.remote, std::move(login.password), std::move(account), std::move(answer));
 }
 
-std::optional<std::string> AccessControl::issue_token(std::string_view subject) const {
+std::optional<std::string> AccessControl::issue_token(std::string_view subject, LoginKind kind) const {
   const std::string_view user = auth::user_of(subject);
   if (user.empty()) return std::nullopt;
-  return tokens_.issue(judge().tables(), user, now(), auth::credentials_of(subject));
+  return tokens_.issue(judge().tables(), user, now(), kind, auth::credentials_of(subject));
 }
 
 std::optional<std::string> AccessControl::subject_of_token(std::string_view token) {

@@ -56,7 +56,7 @@ class AccessControl {
   };
   void log_in(Login login, Function<void(Result<std::string>)> done);
   // See LoginTokens. `subject` is a result of log_in().
-  std::optional<std::string> issue_token(std::string_view subject) const;
+  std::optional<std::string> issue_token(std::string_view subject, LoginKind kind = LoginKind::Program) const;
   std::optional<std::string> subject_of_token(std::string_view token);
   // The subject of a login token, or of the secret of a token of Consul; nullopt if it is unknown or has expired.
   std::optional<std::string> subject_of_any_token(std::string_view token);

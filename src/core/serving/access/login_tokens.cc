@@ -37,7 +37,7 @@ std::string LoginTokens::origin_of(const std::string& password) const {
 
 // Both kinds have the three parts of a JWT (RFC 7519), and etcd's claims.
 std::optional<std::string> LoginTokens::issue(const auth::Tables& tables, std::string_view user, WallTime now,
-                                              uint32_t credentials) const {
+                                              LoginKind kind, uint32_t credentials) const {
   const auth::User* const record = tables.user(user);
   if (record == nullptr) return std::nullopt;
   wire::JsonWriter out;
@@ -49,6 +49,7 @@ std::optional<std::string> LoginTokens::issue(const auth::Tables& tables, std::s
   out.open('{').field("exp", (now.ms + options_.token_ttl / milliseconds(1) + 999) / 1000);
   const bool is_previous = record->has_previous() && credentials == record->previous.credentials;
   out.field("witan_origin", origin_of(is_previous ? record->previous.password : record->password));
+  out.optional("witan_console", kind == LoginKind::Console);
   token +=
       '.' + absl::WebSafeBase64Escape(out.field("revision", tables.revision).field("username", user).close('}').take());
   const std::optional<std::string> signature =
@@ -65,7 +66,7 @@ std::optional<LoginTokens::Claims> LoginTokens::claims_of(std::string_view token
   constexpr uint64_t kLastSecond = uint64_t{1} << 40;
   Claims claims{in["username"].text(), in["revision"].number<uint64_t>(),
                 static_cast<int64_t>(std::min(in["exp"].number<uint64_t>(), kLastSecond)) * 1000,
-                in["witan_origin"].text()};
+                in["witan_origin"].text(), in["witan_console"].flag()};
   return document.check() ? std::optional(std::move(claims)) : std::nullopt;
 }
 
@@ -91,7 +92,7 @@ std::optional<LoginTokens::Verified> LoginTokens::read(const auth::Tables& table
   if (!claims) return std::nullopt;
   const auth::User* const user = tables.user(claims->user);
   const std::optional<uint32_t> credentials = user == nullptr ? std::nullopt : password_behind(*claims, *user);
-  if (!credentials) return std::nullopt;
+  if (!credentials || claims->is_logged_out(*user)) return std::nullopt;
   // A valid signature has at least 32 bytes.
   return Verified{std::move(*claims), *credentials, get_fixed64(signature.data())};
 }
@@ -114,6 +115,7 @@ std::optional<std::string> LoginTokens::verify(const auth::Tables& tables, std::
     verified_.erase(known);
     return verify(tables, token, now);
   }
+  if (known->second.claims.is_logged_out(*user)) return std::nullopt;
   const bool is_alive = use(known->second, now);
   return is_alive ? std::optional(auth::user_subject(user->name, known->second.credentials)) : std::nullopt;
 }

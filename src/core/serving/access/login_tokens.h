@@ -16,6 +16,9 @@
 
 namespace witan::api {
 
+// The console's "Log out" ends the user's logins to the console, and leaves those of programs.
+enum class LoginKind : uint8_t { Program, Console };
+
 // Belongs to one loop. A simple token stays valid while it is used at least once in each TTL (see TokenUses); a JWT
 // ends at its time.
 class LoginTokens {
@@ -29,7 +32,7 @@ class LoginTokens {
   // revision of the password that the user has proven, so that a login with a previous password ends with that
   // password.
   std::optional<std::string> issue(const auth::Tables& tables, std::string_view user, WallTime now,
-                                   uint32_t credentials = 0) const;
+                                   LoginKind kind = LoginKind::Program, uint32_t credentials = 0) const;
   // Returns the subject; nullopt if the token is malformed, forged, expired, older than the password, or from another
   // cluster.
   std::optional<std::string> verify(const auth::Tables& tables, std::string_view token, WallTime now);
@@ -44,6 +47,9 @@ class LoginTokens {
     uint64_t revision = 0;  // of the tables at the login
     int64_t expires_at_ms = 0;
     std::string origin;  // see origin_of(); empty in the tokens of earlier releases and of other issuers of JWTs
+    bool is_of_console = false;
+
+    bool is_logged_out(const auth::User& record) const { return is_of_console && revision < record.logged_out; }
   };
   // A token that was valid once.
   struct Verified {

@@ -122,7 +122,12 @@ Result<BackupContents> data_to_export(const Client& client, const Arguments& arg
   return contents;
 }
 
-Result<std::string> export_to_etcd(const Client& client, const Arguments& arguments, bool json) {
+struct ExportReport {
+  std::string text;
+  bool has_losses = false;  // the copy lacks keys, or protects them less
+};
+
+Result<ExportReport> export_to_etcd(const Client& client, const Arguments& arguments, bool json) {
   Progress progress;
   const std::string path = arguments.text("FILE");
   TRY(require_local_path(path));
@@ -142,20 +147,21 @@ Result<std::string> export_to_etcd(const Client& client, const Arguments& argume
   std::vector<std::string> warnings;
   const std::string kept = TRY(part.publish(progress, warnings));
   print_warnings(warnings);
+  const bool has_losses = migrate::etcd::drops_acls(*store);
   if (json) {
     wire::JsonWriter out;
     write_contents(out.open('{').field("file", path), *store);
     if (!kept.empty()) out.field("kept", kept);
-    return out.field("notes", losses).field("warnings", warnings).close('}').take() + '\n';
+    return ExportReport{out.field("notes", losses).field("warnings", warnings).close('}').take() + '\n', has_losses};
   }
   std::string text =
       fmt::format("wrote {}: {}; the file was read back and compared\n", printable(path), describe_contents(*store));
   if (!losses.empty()) text += "etcd cannot hold everything:\n";
   for (const std::string& loss : losses) text += fmt::format("  {}\n", loss);
-  return text;
+  return ExportReport{text, has_losses};
 }
 
-Result<std::string> export_to_zookeeper(const Client& client, const Arguments& arguments, bool json) {
+Result<ExportReport> export_to_zookeeper(const Client& client, const Arguments& arguments, bool json) {
   namespace zookeeper = migrate::zookeeper;
   if (arguments.has("--backup") && arguments.has("--data-dir"))
     return fail(Code::Invalid, "give --backup or --data-dir, and not both");
@@ -184,13 +190,14 @@ Result<std::string> export_to_zookeeper(const Client& client, const Arguments& a
     wire::JsonWriter out;
     out.open('{').field("directory", directory).field("revision", revision).field("zxid", tree.last_zxid);
     out.field("znodes", tree.znodes.size()).field("sessions", tree.sessions.size());
-    return out.field("notes", tree.report.notes).field("warnings", warnings).close('}').take() + '\n';
+    out.field("notes", tree.report.notes).field("warnings", warnings);
+    return ExportReport{out.close('}').take() + '\n', tree.report.has_losses};
   }
   std::string text =
       fmt::format("wrote {}/version-2: {} znodes and {} sessions of zxid {:#x}; all were read back and compared\n",
                   printable(directory), tree.znodes.size(), tree.sessions.size(), revision);
   for (const std::string& note : tree.report.notes) text += note + '\n';
-  return text;
+  return ExportReport{text, tree.report.has_losses};
 }
 
 int run_backup(const Client& client, const ClientCommand& command, const Arguments& arguments) {
@@ -207,8 +214,12 @@ int run_backup(const Client& client, const ClientCommand& command, const Argumen
 
 template <auto kExport>
 int run_export(const Client& client, const ClientCommand& command, const Arguments& arguments) {
-  const Result<std::string> report = kExport(client, arguments, command.json);
-  return report ? print_now(*report) : fail_with_storage(command, "export the data", report.error());
+  const Result<ExportReport> report = kExport(client, arguments, command.json);
+  if (!report) return fail_with_storage(command, "export the data", report.error());
+  const int printed = print_now(report->text);
+  if (printed != kDone || !report->has_losses) return printed;
+  print_error("witan: the export is written, but it lacks keys or their protection: read its notes before you use it");
+  return kUnreadable;
 }
 
 constexpr Parameter kFileParameter{
@@ -248,7 +259,7 @@ CommandFamily export_commands() {
             {kFileParameter, backup},
             Subcommand::Program::None,
             run_export<export_to_etcd>,
-            {},
+            {{"3", "the file is written, but lacks the ACLs of znodes"}},
             {{kFlagsOfConnection, Subcommand::Rule::IdleWith, "--backup"}}},
            {"zookeeper",
             "Write a data directory from which ZooKeeper starts.",
@@ -256,7 +267,7 @@ CommandFamily export_commands() {
             {target, backup, member},
             Subcommand::Program::None,
             run_export<export_to_zookeeper>,
-            {},
+            {{"3", "the directory is written, but lacks keys or access control"}},
             {{kFlagsOfConnection, Subcommand::Rule::IdleWith, "--backup --data-dir"}}}}};
 }
 

@@ -106,10 +106,39 @@ Result<std::string> NewBackup::publish(Progress& progress, std::vector<std::stri
   TRY(file().sync());  // so that a full disk fails before the former file is renamed
   std::string kept = TRY(keep_former(warnings));
   if (!local_) progress.show("uploading the backup");
-  const Result<> published = local_ ? local_->publish() : disk_->rename(path_ + ".part", path_);
+  const Result<> published = local_ ? local_->publish() : upload(warnings);
   progress.clear();
   if (published) return kept;
   return fail(published.error().code, published.error().message + (kept.empty() ? "" : "; the former file is " + kept));
+}
+
+// An object cannot be renamed, and an upload is verified only after it has replaced the object of its name. So the
+// backup first goes to another name. Then the bucket has a verified backup at each moment.
+Result<> NewBackup::upload(std::vector<std::string>& warnings) {
+  if (!replaces_object_) return disk_->rename(path_ + ".part", path_);
+  const std::string spare = path_ + ".new";
+  TRY(download(file()));
+  if (const Result<> staged = disk_->rename(former_part(), spare); !staged)
+    return fail(staged.error().code, staged.error().message + "; the former backup is unchanged");
+  if (const Result<> replaced = disk_->rename(path_ + ".part", path_); !replaced) {
+    return fail(replaced.error().code, fmt::format("{}; {} may be damaged, so use the verified backup {}",
+                                                   replaced.error().message, path_, spare));
+  }
+  if (const Result<> removed = disk_->remove(spare); !removed)
+    warnings.push_back(
+        fmt::format("the second copy {} stays until the next backup: {}", spare, removed.error().message));
+  return {};
+}
+
+// A job without s3:GetObject can neither compare the former object nor verify its upload. So it may only add objects.
+Result<> NewBackup::check_name_is_free() {
+  const size_t slash = path_.rfind('/');
+  const Result<std::vector<std::string>> names = disk_->list(path_.substr(0, slash));
+  if (!names && names.error().code != Code::NotFound) return names.error();
+  if (!names || !std::ranges::contains(*names, path_.substr(slash + 1))) return {};
+  return fail(Code::Refused, path_ +
+                                 " exists and cannot be read, so it is not replaced: grant s3:GetObject, or give "
+                                 "each backup a new name");
 }
 
 Result<std::string> NewBackup::keep_former(std::vector<std::string>& warnings) {
@@ -117,11 +146,7 @@ Result<std::string> NewBackup::keep_former(std::vector<std::string>& warnings) {
   if (!opened && opened.error().code == Code::NotFound) return "";
   if (!opened && !local_) {
     if (!buckets::is_denial(opened.error())) return opened.error();
-    // Releases needed no right to read, so their jobs must keep working.
-    warnings.push_back(
-        fmt::format("{} was written without a look at the former object, which may have been the backup of another "
-                    "cluster: grant s3:GetObject",
-                    path_));
+    TRY(check_name_is_free());
     return "";
   }
   migrate::etcd::Origin origin;
@@ -134,6 +159,7 @@ Result<std::string> NewBackup::keep_former(std::vector<std::string>& warnings) {
     if (!local_ && format != SavedFormat::Witan) former = TRY(download(*former));
     origin = TRY(origin_in(*former, format));
     reason = TRY(reason_to_keep(format, origin, file()));
+    replaces_object_ = reason.empty();
     if (reason.empty()) return "";
     if (!local_ && format == SavedFormat::Witan) TRY(download(*former));
   }

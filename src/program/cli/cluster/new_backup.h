@@ -26,13 +26,17 @@ class NewBackup {
   Result<std::string> publish(Progress& progress, std::vector<std::string>& warnings);
 
  private:
+  // Gives file() its name in the bucket.
+  Result<> upload(std::vector<std::string>& warnings);
+  // For a bucket that denies the read of the former object. Error: Refused, if the listing has that object.
+  Result<> check_name_is_free();
   // As publish(), but only saves the former file.
   Result<std::string> keep_former(std::vector<std::string>& warnings);
   // The same for a former file that is no backup.
   Result<std::string> keep_if_text(env::File& former, std::vector<std::string>& warnings);
   // Returns `wanted`, with a number if a file has that name.
   Result<std::string> unused_name(const std::string& wanted);
-  // Copies an object to the temporary file former_part().
+  // Copies an object or a file to the temporary file former_part().
   Result<std::unique_ptr<env::File>> download(env::File& object);
   std::string former_part() const { return path_ + ".former.part"; }
 
@@ -40,6 +44,7 @@ class NewBackup {
   std::unique_ptr<env::Disk> disk_;
   std::unique_ptr<os::PartFile> local_;  // null: upload_ is set
   std::unique_ptr<env::File> upload_;
+  bool replaces_object_ = false;  // the former file is a backup that is not kept
 };
 
 // For the files that no command reads from a bucket. Error: Invalid.

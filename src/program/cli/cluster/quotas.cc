@@ -1,4 +1,5 @@
 // `witan quota`.
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -42,12 +43,15 @@ std::vector<std::string> quota_cells(const witanpb::Quota& quota) {
           memory(quota.max_memory()),   memory(quota.history())};
 }
 
+Result<witanpb::QuotaList> read_quotas(const Client& client) {
+  return parse_response<witanpb::QuotaList>(
+      TRY(call_member(client, "/witan.Quotas/List", "", client::Api::Effect::Reads)));
+}
+
 // Prints all quotas, or only the quota of the argument PREFIX.
 int list_quotas(const Client& client, const ClientCommand& command, const Arguments& arguments) {
-  const Result<std::string> answer = call_member(client, "/witan.Quotas/List", "", client::Api::Effect::Reads);
-  if (!answer) return fail_reading(command, "list the quotas", answer.error());
-  const auto list = parse_response<witanpb::QuotaList>(*answer);
-  if (!list) return fail_without_advice("list the quotas", list.error());
+  const Result<witanpb::QuotaList> list = read_quotas(client);
+  if (!list) return fail_reading(command, "list the quotas", list.error());
   std::string json;
   std::vector<std::vector<std::string>> lines = {
       {"PREFIX", "BYTES", "MAX BYTES", "KEYS", "MAX KEYS", "MEMORY", "MAX MEMORY", "HISTORY"}};
@@ -59,18 +63,32 @@ int list_quotas(const Client& client, const ClientCommand& command, const Argume
   return print_now(command.json ? json : table(lines));
 }
 
+struct PrefixLimits {
+  int64_t bytes = kUnlimited;
+  int64_t keys = kUnlimited;
+  int64_t memory = kUnlimited;
+};
+
+// The member replaces all limits of a prefix together, so a command that names only some of them reads the others.
+Result<PrefixLimits> present_limits(const Client& client, const std::string& prefix) {
+  const witanpb::QuotaList list = TRY(read_quotas(client));
+  const auto found = std::ranges::find(list.quotas(), prefix, &witanpb::Quota::prefix);
+  if (found == list.quotas().end()) return PrefixLimits();
+  return PrefixLimits{found->max_bytes(), found->max_keys(), found->limits_memory() ? found->max_memory() : kUnlimited};
+}
+
 // Without any limit, removes the quota.
-int change_quota(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+int change_quota(const Client& client, const ClientCommand& command, const std::string& prefix, PrefixLimits limits) {
   witanpb::Quota quota;
-  if (arguments.has("--memory")) {
-    quota.set_prefix_with_memory(arguments.text("PREFIX"));
+  if (limits.memory != kUnlimited) {
+    quota.set_prefix_with_memory(prefix);
     quota.set_limits_memory(true);
-    quota.set_max_memory(arguments.number("--memory", 0));
+    quota.set_max_memory(limits.memory);
   } else {
-    quota.set_prefix(arguments.text("PREFIX"));
+    quota.set_prefix(prefix);
   }
-  quota.set_max_bytes(arguments.number("--bytes", kUnlimited));
-  quota.set_max_keys(arguments.number("--keys", kUnlimited));
+  quota.set_max_bytes(limits.bytes);
+  quota.set_max_keys(limits.keys);
   const auto changed =
       call_member(client, "/witan.Quotas/Set", quota.SerializeAsString(), client::Api::Effect::Changes);
   if (changed) return kDone;
@@ -87,34 +105,31 @@ int change_quota(const Client& client, const ClientCommand& command, const Argum
   return error.code == Code::NotFound ? kMissing : kError;
 }
 
-// `quota set` replaces all limits, so a user who only wants to raise one of them loses the others.
-void warn_of_dropped_limits(const witanpb::Quota& old, const Arguments& arguments) {
-  const auto warn = [&](std::string_view flag, int64_t limit) {
-    if (limit == kUnlimited || arguments.has(flag)) return;
-    print_error(fmt::format("witan: warning: the earlier limit {} {} is removed, because this command does not name it",
-                            flag, limit));
-  };
-  warn("--bytes", old.max_bytes());
-  warn("--keys", old.max_keys());
-  warn("--memory", old.limits_memory() ? old.max_memory() : kUnlimited);
+int set_quota(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  const Result<PrefixLimits> old = present_limits(client, arguments.text("PREFIX"));
+  if (!old) return fail_reading(command, "change the quota", old.error());
+  const PrefixLimits limits{arguments.number("--bytes", old->bytes), arguments.number("--keys", old->keys),
+                            arguments.number("--memory", old->memory)};
+  const int code = change_quota(client, command, arguments.text("PREFIX"), limits);
+  return code == kDone ? list_quotas(client, command, arguments) : code;
 }
 
-int set_quota(const Client& client, const ClientCommand& command, const Arguments& arguments) {
-  const Result<std::string> answer = call_member(client, "/witan.Quotas/List", "", client::Api::Effect::Reads);
-  if (!answer) return fail_reading(command, "change the quota", answer.error());
-  const int code = change_quota(client, command, arguments);
-  if (code != kDone) return code;
-  const witanpb::QuotaList before = parse_response<witanpb::QuotaList>(*answer).value_or(witanpb::QuotaList());
-  for (const witanpb::Quota& old : before.quotas()) {
-    if (old.prefix() == arguments.text("PREFIX")) warn_of_dropped_limits(old, arguments);
-  }
-  return list_quotas(client, command, arguments);
+int remove_limits(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  Result<PrefixLimits> limits = present_limits(client, arguments.text("PREFIX"));
+  if (!limits) return fail_reading(command, "change the quota", limits.error());
+  if (arguments.has("--bytes")) limits->bytes = kUnlimited;
+  if (arguments.has("--keys")) limits->keys = kUnlimited;
+  if (arguments.has("--memory")) limits->memory = kUnlimited;
+  const int code = change_quota(client, command, arguments.text("PREFIX"), *limits);
+  return code == kDone ? list_quotas(client, command, arguments) : code;
 }
 
 int remove_quota(const Client& client, const ClientCommand& command, const Arguments& arguments) {
-  const int code = change_quota(client, command, arguments);
-  if (code != kDone) return code;
+  if (arguments.has("--bytes") || arguments.has("--keys") || arguments.has("--memory"))
+    return remove_limits(client, command, arguments);
   const std::string prefix = arguments.text("PREFIX");
+  const int code = change_quota(client, command, prefix, {});
+  if (code != kDone) return code;
   if (!command.json) return print_now(fmt::format("removed the quota of {}\n", one_line_of(prefix)));
   wire::JsonWriter out;
   out.open('{').raw(json_field("removed", prefix));
@@ -125,14 +140,15 @@ constexpr std::string_view kQuotaHelp = R"(Examples:
   witan quota set /shop/ --bytes 64MiB --keys 100000
       refuses the writes of all APIs that would take the keys below /shop/ above a limit
   witan quota set /shop/ --keys 200000
-      replaces that quota, so the bytes have no limit any more
+      raises the limit of the keys, and keeps the limit of the bytes
   witan quota set /shop/ --memory 256MiB
       limits all that the members store for /shop/, with access lists and history
   witan quota set /witan/services/web/ --memory 16MiB
       limits the instances of one service
   witan quota list
       prints the usage and the limits of each prefix
-  witan quota remove /shop/
+  witan quota remove /shop/ --keys
+      removes one limit; without a flag, the command removes the whole quota
 )";
 
 }  // namespace
@@ -147,7 +163,7 @@ CommandFamily quota_commands() {
   return {"quota",
           "Limit the bytes, the keys and the memory of a prefix.",
           {{"set",
-            "Set or replace the quota of a prefix.",
+            "Set limits of a prefix, and keep its other limits.",
             kQuotaHelp,
             {prefix, bytes, keys, memory},
             kNone,
@@ -157,9 +173,12 @@ CommandFamily quota_commands() {
               "a quota needs --memory, or --bytes, --keys or both"}}},
            {"list", "Print the quotas with their usage.", kQuotaHelp, {}, kNone, list_quotas},
            {"remove",
-            "Remove the quota of a prefix.",
+            "Remove the quota of a prefix, or some of its limits.",
             kQuotaHelp,
-            {prefix},
+            {prefix,
+             {"--bytes", Kind::Switch, "only the limit of the bytes"},
+             {"--keys", Kind::Switch, "only the limit of the keys"},
+             {"--memory", Kind::Switch, "only the limit of the memory"}},
             kNone,
             remove_quota,
             {{"4", "the prefix has no quota"}}}}};

@@ -105,13 +105,23 @@ Result<> warn_of_readers_of_etcd(const ConsulCopy& copy) {
 }
 
 // Returns the number of records that only Witan has, without the token of the import and without the spared records.
-Result<size_t> prune_records(ConsulCopy& copy, const ConsulRecords& wanted, const ConsulRecords& stored) {
+// The import cannot tell whether Consul has deleted such a record, or whether somebody has created the record in Witan.
+// So the user must choose if the record can give access.
+Result<size_t> prune_records(ConsulCopy& copy, const ConsulKind& kind, const ConsulRecords& wanted,
+                             const ConsulRecords& stored) {
   size_t surplus = 0;
   for (const auto& [id, record] : stored.by_id) {
     if (wanted.by_id.contains(id) || id == copy.target.token || copy.spared.contains(record.public_id)) continue;
     ++surplus;
     if (surplus <= kListedSurplus) copy.surplus.push_back(record.label);
     if (copy.command.prunes && !copy.command.dry_run) TRY(erase_record(copy, record));
+  }
+  const bool gives_access = kind.is_acl || kind.name == "intentions";
+  if (surplus > 0 && gives_access && !copy.command.prunes && !copy.command.keeps_surplus) {
+    copy.not_carried.push_back(fmt::format(
+        "the deletion of the {} that only Witan has ({}), which stay valid: add --prune to delete them, or --no-prune "
+        "if they were created in Witan",
+        kind.name, surplus));
   }
   return surplus;
 }
@@ -170,7 +180,7 @@ Result<> copy_kind(ConsulCopy& copy, const ConsulKind& kind) {
   if (kind.name == "external checks") note_checks_that_run(wanted);
   std::ranges::copy(wanted.omitted, std::back_inserter(copy.not_carried));
   CopyCount count{.kind = kind.name, .found = wanted.by_id.size()};
-  count.surplus = TRY(prune_records(copy, wanted, stored));
+  count.surplus = TRY(prune_records(copy, kind, wanted, stored));
   wire::Texts written;
   for (const auto& [id, record] : wanted.by_id) {
     if (record.is_opaque || !has_record(stored, id, record)) written.push_back(id);

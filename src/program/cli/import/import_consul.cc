@@ -72,11 +72,9 @@ Result<> compare_default_policies(ConsulCopy& copy, bool with_acls) {
   if (!source_denies && target_denies)
     copy.notes.emplace_back("the access without a token, which Witan denies: run `witan grant` for each client");
   if (!source_denies || target_denies) return {};
-  copy.not_carried.emplace_back(
-      "the default policy: Consul denies and Witan allows, so every client can read and change the data; start Witan "
-      "with acl.default_policy = deny");
-  print_error("witan: warning: not carried: " + copy.not_carried.back());
-  return {};
+  return fail(Code::Invalid,
+              "Consul denies by default and Witan allows, so every client could read and change the data: start Witan "
+              "with acl.default_policy = deny");
 }
 
 // The rights of the token may change during the import. The code Unknown ends the import, as after an outage.

@@ -13,6 +13,7 @@ struct ImportConsul {
   std::map<std::string, std::string> client_flags;  // of kConsulClientFlags, for both sides; an empty one is not set
   std::string target_token_file;
   bool prunes = false;
+  bool keeps_surplus = false;  // --no-prune
   bool dry_run = false;
   bool json = false;
 

@@ -59,7 +59,9 @@ Result<BackupState> BackupSource::restore(const undo::Moment& moment) const {
   }
   const auto file = TRY(disk_->open(path_, env::OpenMode::Read));
   BackupContents contents = TRY(read_backup(path_, *file, &progress_));
-  return locate_in_backup(std::move(contents.store), moment);
+  BackupState state = TRY(locate_in_backup(std::move(contents.store), moment));
+  state.cluster = contents.cluster;
+  return state;
 }
 
 // If both ways fail, the first error is returned, because that error names the nearest moments. An age gets no second

@@ -17,6 +17,7 @@ namespace witan::cli {
 struct BackupState {
   std::unique_ptr<store::Store> store;
   undo::Location location;  // of the requested moment in the history of `store`
+  uint64_t cluster = 0;     // 0: the backup does not name its cluster
 };
 
 // Returns undo::Location::stamp_lead_ms for a moment in an archive. `target` is that of the moment.

@@ -28,6 +28,7 @@
 #include "foundation/os/disk.h"
 #include "foundation/os/files/part_file.h"
 #include "foundation/os/memory.h"
+#include "foundation/proto/etcd/rpc.pb.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/cluster/backup_file.h"
@@ -37,6 +38,7 @@
 #include "program/cli/recovery/moment.h"
 #include "program/cli/recovery/undo_hint.h"
 #include "program/cli/terminal.h"
+#include "services/undo/ancestry.h"
 #include "services/undo/changes.h"
 #include "services/undo/forecast.h"
 #include "services/undo/page_order.h"
@@ -141,14 +143,14 @@ class UndoRun {
     if (target.revision.value == 1 && (moment.time_ms || moment.ago_ms)) {
       return fail(Code::OutOfRange, "this moment is before the first write; `witan history` lists the times");
     }
-    if (target.stamp_lead_ms != 0) print_error("witan: warning: " + undo::ambiguous_time_warning(target.stamp_lead_ms));
+    if (target.stamp_lead_ms != 0) return undo::ambiguous_time(target.stamp_lead_ms);
     request_.prefix = arguments_.text("PREFIX");
     if (arguments_.has("--single")) request_.keys = {request_.prefix};
     request_.to = target.revision;
     const undo::Location cluster = has_backup ? TRY(locate_in_cluster(client_, {})) : target;
     request_.seen = cluster.current;
     request_.memory_before = cluster.memory;
-    is_foreign_ = has_backup && has_other_origin(cluster);
+    if (has_backup) is_foreign_ = TRY(has_other_origin(cluster));
     const std::string time =
         target.time_ms == 0 ? "" : fmt::format(" ({})", archive::exact_time_text({target.time_ms}));
     return fmt::format("revision {}{}{}", target.revision, time, has_backup ? " of the backup" : "");
@@ -168,6 +170,7 @@ class UndoRun {
 
   // Follows preview(). Prints what the user should know before the question.
   Result<> judge() const {
+    TRY(check_named_cluster());
     if (!forecast_) {
       if (!last_page_.empty())
         print_error("witan: warning: a member is too old to tell whether the whole undo fits the quotas");
@@ -198,7 +201,7 @@ class UndoRun {
   }
 
   const undo::UndoRequest& request() const { return request_; }
-  // True if the backup is known not to be an earlier state of this cluster.
+  // True if the backup is known to be neither of this cluster nor of an ancestor.
   bool is_foreign() const { return is_foreign_; }
   // The backup that apply() has taken; empty if there is none.
   const std::string& rescue_file() const { return rescue_file_; }
@@ -208,18 +211,31 @@ class UndoRun {
     const BackupSource source = TRY(BackupSource::open(BackupFlags::of(arguments_), progress_));
     BackupState state = TRY(source.restore(moment));
     backup_ = std::move(state.store);
+    backup_cluster_ = state.cluster;
     return state.location;
   }
 
-  // A backup from before the first archiver has no number of a history. Its last revision must then have the same time
-  // in the cluster, as far as the cluster remembers.
-  bool has_other_origin(const undo::Location& cluster) const {
-    const uint64_t history = backup_->backups().history;
-    if (history != 0 && cluster.history) return history != *cluster.history;
-    const store::Revision last = backup_->revision();
-    if (last > cluster.current) return true;
-    const Result<undo::Location> same = locate_in_cluster(client_, {.revision = last});
-    return same && same->time_ms != store::Past(*backup_).time_of(last).ms;
+  Result<bool> has_other_origin(const undo::Location& newest) const {
+    const std::string status =
+        TRY(call_member(client_, "/etcdserverpb.Maintenance/Status", "", client::Api::Effect::Reads));
+    const uint64_t id = TRY(parse_response<etcdserverpb::StatusResponse>(status)).header().cluster_id();
+    undo::ClusterFacts cluster{.id = id, .newest = newest};
+    // `newest.revision` is the oldest revision of the history.
+    if (const store::Revision end = backup_->revision(); newest.revision <= end && end <= newest.current)
+      cluster.time_of_end_ms = TRY(locate_in_cluster(client_, {.revision = end})).time_ms;
+    return undo::is_foreign(store::Past(*backup_), backup_cluster_, cluster);
+  }
+
+  // An archive names no cluster, but its history. A file of etcdctl names neither, so its digest takes that place.
+  Result<> check_named_cluster() const {
+    if (!is_foreign_) return {};
+    uint64_t id = backup_cluster_ != 0 ? backup_cluster_ : backup_->backups().history;
+    if (id == 0) id = backup_->digest().low;
+    const std::string name = fmt::format("{:x}", id);
+    if (arguments_.text("--from-cluster") == name) return {};
+    return fail(Code::Invalid, fmt::format("the backup belongs to another cluster: check --from and the context. To "
+                                           "copy the keys of that cluster into this one, add --from-cluster {}",
+                                           name));
   }
 
   // Saves the history in a backup before the leader compacts it, and continues from that backup. The backup is a file,
@@ -310,6 +326,7 @@ class UndoRun {
   const Arguments& arguments_;
   Progress progress_;
   std::unique_ptr<store::Store> backup_;
+  uint64_t backup_cluster_ = 0;  // as in BackupState
   undo::UndoRequest request_;
   std::optional<undo::Forecast> forecast_;  // none: a member of an earlier release has planned a page
   size_t expected_ = 0;                     // the writes in the preview
@@ -379,9 +396,6 @@ int run_undo(const Client& client, const ClientCommand& command, const Arguments
   UndoTally preview(listed);
   if (const Result<> seen = run.preview(preview); !seen) return fail_undo(command, arguments, seen.error());
   if (!command.json) print_now(preview.text("plan for " + *target));
-  if (run.is_foreign()) {
-    print_error("witan: warning: the backup belongs to another cluster, or to this one before a restore or recovery");
-  }
   if (const Result<> fits = run.judge(); !fits) {
     if (command.json) print_now(preview.json(run.request(), run.is_foreign(), fits.error().message));
     refuse_undo(command, arguments, fits.error());
@@ -390,12 +404,18 @@ int run_undo(const Client& client, const ClientCommand& command, const Arguments
   // The revision for the way back would be lost, too.
   if (std::ferror(stdout) != 0) return refuse_undo(command, arguments, {Code::Io, "the plan could not be printed"});
 
-  // A script cannot answer a question, so without --yes a script gets only the plan.
-  const bool may_ask = !command.json && ::isatty(STDIN_FILENO) == 1 && ::isatty(STDOUT_FILENO) == 1;
-  if (preview.writes() == 0 || (!arguments.has("--yes") && !may_ask)) {
-    const std::string text = preview.writes() == 0 ? "nothing to change\n" : "nothing was changed: add --yes\n";
+  if (preview.writes() == 0 || arguments.has("--dry-run")) {
+    const std::string text = preview.writes() == 0 ? "nothing to change\n" : "nothing was changed\n";
     const int printed = print_now(command.json ? preview.json(run.request(), run.is_foreign()) : text);
     return preview.is_incomplete() ? kUnreadable : printed;
+  }
+  // A script cannot answer a question, and must not take the plan for the undo.
+  const bool may_ask = !command.json && ::isatty(STDIN_FILENO) == 1 && ::isatty(STDOUT_FILENO) == 1;
+  if (!arguments.has("--yes") && !may_ask) {
+    constexpr std::string_view kUnconfirmed = "nothing was changed: add --yes, or --dry-run for the plan alone";
+    if (command.json) print_now(preview.json(run.request(), run.is_foreign(), kUnconfirmed));
+    print_error(fmt::format("witan: {}", kUnconfirmed));
+    return kError;
   }
   if (!command.json && preview.writes() > 1) {
     print_now(
@@ -415,7 +435,8 @@ constexpr std::string_view kUndoHelp = R"(Examples:
   witan undo /app/ --from backup.db
       takes the keys from a backup or an archive, for a mistake that is older than the history
 
-An undo makes new writes, with ACLs and flags. It leaves out what leases, locks, running recipes and the members own.
+An undo makes new writes, with ACLs and flags. It leaves out what leases, locks, running recipes and the members own,
+and it never rolls a counter back. Without a terminal, it needs --yes or --dry-run.
 An undo whose result would exceed a quota changes nothing, and its plan has the exit code 1.
 The exit code is 3 if a key was left out because it has a newer change, an unknown ACL, or needs more rights.
 )";
@@ -431,9 +452,11 @@ CommandFamily undo_command() {
       {"--from", Kind::Name, kFromFlagHelp, "BACKUP"},
       {"--key-file", Kind::Name, kKeyFileHelp, "FILE"},
       {"--history", Kind::Name, kHistoryFlagHelp, "ID"},
+      {"--from-cluster", Kind::Name, "accept a backup of this other cluster; the refusal prints the id", "ID"},
       {"--single", Kind::Switch, "only the key that equals PREFIX"},
       {"--everything", Kind::Switch, "accept the empty PREFIX, which all keys have"},
       {"--all", Kind::Switch, "list all keys, and not only 20 of each kind"},
+      {"--dry-run", Kind::Switch, "only print the plan"},
       {"--yes", Kind::Switch, "do not ask for confirmation"}};
   return {"undo",
           kSummary,
@@ -446,7 +469,8 @@ CommandFamily undo_command() {
             {{"3", "a key could not be put back"}},
             {{"--to --from", Subcommand::Rule::AtLeastOne, "",
               "undo needs --to or --from; `witan history` lists the revisions"},
-             {"--key-file --history", Subcommand::Rule::IdleWithout, "--from"},
+             {"--key-file --history --from-cluster", Subcommand::Rule::IdleWithout, "--from"},
+             {"--yes", Subcommand::Rule::IdleWith, "--dry-run"},
              {"--all", Subcommand::Rule::IdleWith, "--json"}}}}};
 }
 

@@ -147,6 +147,8 @@ std::vector<std::string> losses_of(const store::Store& store) {
 
 }  // namespace
 
+bool drops_acls(const store::Store& store) { return count_acls(store) > 0; }
+
 Result<std::vector<std::string>> export_snapshot(const store::Store& store, env::File& file, const OnProgress& progress,
                                                  uint64_t cluster) {
   const auth::Tables& tables = *store.access();

@@ -17,4 +17,7 @@ namespace witan::migrate::etcd {
 Result<std::vector<std::string>> export_snapshot(const store::Store& store, env::File& file, const OnProgress& progress,
                                                  uint64_t cluster = 0);
 
+// True if the snapshot lacks the ACL of a znode, so that etcd gives more clients access to its key.
+bool drops_acls(const store::Store& store);
+
 }  // namespace witan::migrate::etcd

@@ -165,14 +165,18 @@ class StoreWalk {
   void add_notes() {
     std::vector<std::string>& notes = tree_.report.notes;
     NotedKeys no_paths{.max_named = kNamedLosses};
+    bool loses_keys = false;
     for (const std::string_view key : past_.keys({}, SIZE_MAX)) {
-      if (!store::is_znode(key) && store_.get(key)) no_paths.add(key);
+      if (store::is_znode(key) || !store_.get(key)) continue;
+      no_paths.add(key);
+      loses_keys |= !key.starts_with(store::kRegistryPrefix) && store_.get(key)->lease == store::LeaseId(0);
     }
     no_paths.report(notes, "left out: the keys that are no paths of ZooKeeper");
     leased_.report(notes, "left out: the keys with a lease of etcd or Consul, or of a session that has ended");
     leased_parents_.report(notes, "changed: the keys with a lease and with children are persistent");
     secret_sessions_.report(notes, "changed: the sessions that began under access control cannot continue, and expire");
     if (store_.access()->settings.enabled) add_access_notes();
+    tree_.report.has_losses = loses_keys || store_.access()->settings.enabled;
     if (!store_.quotas().empty()) notes.emplace_back("left out: the quotas of `witan quota`");
     with_ttl_.report(notes, "needed: -Dzookeeper.extendedTypesEnabled=true, or ZooKeeper deletes the TTL nodes");
     beyond_ascii_.report(notes, "needed: -Dfile.encoding=UTF-8, for the digest of the paths beyond ASCII");

@@ -77,6 +77,7 @@ struct Report {
   int64_t verified_zxid = 0;                     // the last zxid at which the tree matched a digest; 0: none
   uint64_t dead_ephemerals = 0;                  // ephemeral znodes left out because their sessions had ended
   std::vector<std::string> notes;                // findings for the user, as complete sentences
+  bool has_losses = false;                       // an export lacks lasting keys of applications, or access control
 };
 
 // `znodes` are sorted by the bytes of their paths, so parents come before their children. The parent of every znode
