@@ -5,7 +5,7 @@
 #   witan::snappy  witan::jemalloc  witan::json and witan::url (of Boost)  witan::re2  witan::ldns
 #   OpenSSL::SSL  witan::crypt  witan::yaml  witan::gssapi  witan::krb5  witan::pugixml  witan::curl_headers
 #   Boost::headers (Asio, Beast; header only)  spdlog::spdlog  CLI11::CLI11  tomlplusplus::tomlplusplus
-#   GTest::gmock (tests have it already)  benchmark::benchmark
+#   witan::utfcpp (header only)  GTest::gmock (tests have it already)  benchmark::benchmark
 
 # Defines witan::NAME for a module of pkg-config.
 function(witan_pkg_config NAME MODULE)
@@ -31,6 +31,9 @@ witan_pkg_config(nghttp2 libnghttp2)
 witan_pkg_config(isal libisal)
 witan_pkg_config(zlib zlib)
 witan_pkg_config(ldns ldns)
+find_path(WITAN_UTFCPP_INCLUDE utf8cpp/utf8.h REQUIRED)
+add_library(witan::utfcpp INTERFACE IMPORTED)
+target_include_directories(witan::utfcpp INTERFACE ${WITAN_UTFCPP_INCLUDE})
 # The flags of witan::json and witan::re2 would prevent the use of the precompiled headers, and are not needed.
 add_library(witan::json INTERFACE IMPORTED)
 target_link_libraries(witan::json INTERFACE $<LINK_ONLY:Boost::json>)

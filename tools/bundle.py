@@ -20,7 +20,7 @@ LATER_OPENSSL = "openssl>=3.6,<4"  # Debian's libcurl needs version 3
 PREFIX_AT_RUN_TIME = "/usr/lib"
 # The program loads this when it needs it, so no file names it as a dependency.
 LOADED_LATER = "libcurl.so.4"
-HEADER_LIBRARIES = ("libboost1.81-dev", "libcli11-dev", "libspdlog-dev")
+HEADER_LIBRARIES = ("libboost1.81-dev", "libcli11-dev", "libspdlog-dev", "libutfcpp-dev")
 
 
 def patchelf(*words: str | Path) -> str:

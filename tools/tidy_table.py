@@ -60,7 +60,7 @@ RECIPES = ("recipes/messaging", "recipes/tasks", "recipes/configuration")
 
 MODULES = {
     "witan": Module(),
-    BASE: Module((), ("witan/result.h",), ("isal", "openssl")),
+    BASE: Module((), ("witan/result.h",), ("isal", "openssl", "utfcpp")),
     ENV: Module((BASE,)),
     "foundation/env/testing": Module((BASE, ENV)),
     WIRE: Module((BASE,), libraries=("protobuf", "nghttp2", "beast", "json", "url", "ldns", "zlib")),
@@ -170,6 +170,7 @@ LIBRARIES = {
     "CLI/": "cli11",
     "toml++/": "toml++",
     "yaml.h": "yaml",
+    "utf8cpp/": "utfcpp",
     "gtest/": "test",
     "gmock/": "test",
     "benchmark/": "test",
@@ -199,7 +200,7 @@ LIBRARIES = {
 COMMON_LIBRARIES = ("fmt", "absl")
 
 # Libraries that are slow to compile or define macros: included only in .cc files.
-HEAVY = ("asio", "beast", "json", "url", "protobuf", "nghttp2", "openssl", "spdlog")
+HEAVY = ("asio", "beast", "json", "url", "protobuf", "nghttp2", "openssl", "spdlog", "utfcpp")
 
 # Names that cmake/precompiled.h provides, and their headers.
 PRECOMPILED = {

@@ -133,7 +133,7 @@ def test_subtree_of_all_apis_returns_under_live_clients_and_access_control(make_
     zk.create("/consul/app/queue/n", sequence=True, makepath=True)
 
     def take_locks():
-        session = host.consul("PUT", "/v1/session/create", {"LockDelay": "0s"}).json["ID"]
+        session = host.consul("PUT", "/v1/session/create", {"LockDelay": "0s", "TTL": "1h"}).json["ID"]
         assert host.consul("PUT", f"/v1/kv/app/leader?acquire={session}", session).json
         held = app.call("Lock", name=b"/consul/app/mutex", lease=app.call("LeaseGrant", TTL=300).ID).key
         lock = zk.Lock("/consul/app/zk-lock")

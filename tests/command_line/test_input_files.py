@@ -145,6 +145,38 @@ def test_other_encodings_are_refused(command):
         assert "wide" in text and "line 1" in text and "UTF-16" in text
 
 
+@pytest.mark.parametrize("command", [
+    *JSON_READERS, IMPORT, "serve --config {}", "serve --zookeeper-sasl-users {}", "serve --cluster {}",
+    "etcd --config-file {}", "get a --context ./{}", "consul acl policy create -name p -rules @{}",
+    "consul acl bootstrap {}", "consul acl set-agent-token agent @{}", "consul config write {}",
+    "consul intention create -file {}", "consul connect ca set-config -config-file {}", "consul members -token-file {}",
+])
+def test_invalid_utf8_is_rejected_with_file_and_line(command):
+    text = refusal(*command.format(write("ansi", "# a\r\n\r\n# Gehälter\r\n".encode("cp1252"))).split())
+    assert "ansi" in text and "line 3 is not valid UTF-8" in text
+
+
+def test_empty_file_does_not_replace_the_rules_of_a_policy():
+    assert "-rules is empty" in refusal("consul", "acl", "policy", "create", "-name=p", "-rules=@" + write("none", "\n"))
+
+
+def test_only_the_properties_of_zookeeper_may_be_latin1():
+    write("zoo.cfg", "# Gehälter\ndataDir=data\nclientPort=2181\n".encode("latin-1"))
+    assert isolated("check", "zookeeper", "zoo.cfg").returncode == 0
+    write("jaas.conf", 'Server {\n M required user_a="ä";\n};'.encode("latin-1"))
+    done = isolated("check", "zookeeper", "-Djava.security.auth.login.config=jaas.conf", "zoo.cfg")
+    assert "jaas.conf: line 2 is not valid UTF-8" in done.stdout + done.stderr
+
+
+def test_policies_and_passwords_are_not_stored_with_other_characters(recommended):
+    operator = recommended.operator
+    body = '{"Name": "p",\n"Rules": "key \\"gehälter\\" { policy = \\"deny\\" }"}'.encode("cp1252")
+    rejected = operator.consul("PUT", "/v1/acl/policy", body)
+    assert (rejected.status, "line 2 is not valid UTF-8" in rejected.text) == (400, True)
+    (operator.folder / "password").write_bytes("pässword\n".encode("cp1252"))
+    assert "password: line 1 is not valid UTF-8" in operator.run("witan auth user add ann --password-file password", 1)
+
+
 @pytest.mark.parametrize("command", READERS)
 def test_size_is_limited(command):
     with open(write("large", ""), "w") as file:

@@ -63,7 +63,7 @@ def test_session_end_frees_a_lock_of_each_api_and_needs_the_right(recommended, j
         return [json.loads(line)["holder"] for line in operator.witan("list", "locks", "--json").splitlines()]
 
     def consul_lock():
-        session = job.consul("PUT", "/v1/session/create", {"LockDelay": "1ms"}).json["ID"]
+        session = job.consul("PUT", "/v1/session/create", {"LockDelay": "1ms", "TTL": "1h"}).json["ID"]
         eventually(lambda: job.consul("PUT", f"/v1/kv/job/lock?acquire={session}").json)
         return session
 
@@ -86,7 +86,7 @@ def test_session_end_passes_a_leader_that_is_dead_but_still_in_dns(make_recommen
     admin, leader = cluster.grant("ann", "--admin"), cluster.leader()
     leader.kill()
     survivor = cluster.leader()
-    session = admin.consul("PUT", "/v1/session/create", member=survivor).json["ID"]
+    session = admin.consul("PUT", "/v1/session/create", {"TTL": "1h"}, member=survivor).json["ID"]
     assert "ended the consul session" in admin.witan("session", "end", session)
     assert "ended the zookeeper session" in admin.witan("session", "end", hex(admin.kazoo(survivor).client_id[0]))
 

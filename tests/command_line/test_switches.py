@@ -16,10 +16,12 @@ SOURCES = pathlib.Path(__file__).parents[2] / "src"
 ID = "00000000-0000-0000-0000-00000000000a"
 # One object serves as entry, node, member, token, policy and so on.
 RECORD = {"ID": ID, "AccessorID": ID, "Name": "a", "Description": "d", "Key": "k", "Value": "dg==", "Node": "n",
-          "Status": 1, "Policies": [{"ID": ID}], "Roles": [{"ID": ID}], "ServiceIdentities": [{"ServiceName": "s"}],
-          "NodeIdentities": [{"NodeName": "n"}], "CreateIndex": 1}
+          "Status": 1, "CreateIndex": 1}
+LINKS = {"Policies": [{"ID": ID}], "Roles": [{"ID": ID}], "ServiceIdentities": [{"ServiceName": "s"}],
+         "NodeIdentities": [{"NodeName": "n"}]}
 # The words with which a command reaches its switches. The first matching pattern counts.
 WORDS = {
+    "acl token update": f"-id={ID} -policy-id={ID} -role-id={ID} -service-identity=a -node-identity=a:dc1",
     "acl .* list": "", "acl token create": "-policy-name=a", "acl role create": "-name=a -policy-name=a",
     "acl binding-rule create": "", "acl (auth-method .*|policy create)": "-name=a", "acl .*": f"-id={ID}",
     "config delete": "-kind=k -name=a", "config write": "-", "connect ca set-config": "-config-file=-",
@@ -28,7 +30,7 @@ WORDS = {
 }
 # One short run cannot show the effect of these switches, or `true` is also their default.
 ALIKE = ("lock .*|watch -shell|connect proxy -log-json|intention (create -allow|match -destination)|tls ca create .*"
-         "|.* create -no-merge|.* -keep-trying")
+         "|(.* create|acl token update) -no-merge|.* -keep-trying")
 
 
 @pytest.fixture
@@ -38,7 +40,8 @@ def recorder():
         def answer(self):
             server.requests.append((self.command, self.path, self.rfile.read(int(self.headers["Content-Length"] or 0))))
             path = self.path.partition("?")[0]
-            body = [RECORD] if path.endswith(("s", "/kv/k")) else RECORD
+            record = RECORD | LINKS if path.startswith(("/v1/acl/token", "/v1/acl/role")) else RECORD
+            body = [record] if path.endswith(("s", "/kv/k")) else record
             text = json.dumps({"web": ["tag"]} if path.endswith("/services") else body).encode()
             self.send_response(403 if "/session/" in path else 200)
             self.send_header("Content-Length", str(len(text)))
@@ -82,7 +85,8 @@ def test_false_is_like_no_switch_in_every_command_of_consul(recorder, tmp_path, 
         if not own:
             continue
         plain = effect(command)
-        assert effect(command, *(f"{switch}=false" for switch in switches)) == plain, command
+        off = [f"{switch}=false" for switch in switches if switch != "-allow"]  # that one alone is rejected
+        assert effect(command, *off) == plain, command
         unseen += [(command, switch) for switch in own
                    if not re.fullmatch(ALIKE, f"{command} {switch}") and effect(command, f"{switch}=true") == plain]
     assert not unseen, f"the comparison would not notice if these switches were on: {unseen}"
@@ -116,6 +120,17 @@ def test_commands_read_only_arguments_that_their_folder_declares():
 def test_an_idle_flag_gets_a_warning_and_the_command_runs(recorder):
     done = run_witan("consul", "kv", "get", f"-http-addr=127.0.0.1:{recorder.server_port}", "-separator=:", "k", code=0)
     assert (done.stdout, done.stderr) == ("v\n", "witan: warning: -separator has no effect without -keys\n")
+
+
+@pytest.mark.parametrize("line, reason", [
+    ("kv put -modify-index=5 k v", "-modify-index needs -cas"),
+    ("kv put -cas -modify-index=5 -acquire -session=s k v", "-acquire does not go with -cas"),
+    ("acl policy delete -id=a -name=b", "-name does not go with -id"),
+    ("intention create -allow=false a b", "use -deny"),
+])
+def test_a_flag_whose_loss_would_do_harm_is_rejected(recorder, line, reason):
+    env = {"CONSUL_HTTP_ADDR": f"127.0.0.1:{recorder.server_port}"}
+    assert reason in run_witan("consul", *line.split(), env=env, code=1).stderr
 
 
 @pytest.mark.parametrize("command", ["version", "completion bash", "key", "consul keygen"])

@@ -110,7 +110,7 @@ def test_an_import_that_exceeds_a_quota_writes_nothing(recommended, app):
 
 
 def test_an_export_without_the_right_to_all_entries_says_so(app):
-    assert "may be incomplete" in app.run("witan consul kv export")
+    assert "may be incomplete" in app.run("witan consul kv export", 1)
     assert app.execute("witan", "consul", "kv", "export", "app/").stderr.startswith("witan: note: it is unknown")
 
 
@@ -132,10 +132,13 @@ def test_an_export_is_without_a_note_only_for_an_administrator_without_denials(r
         assert administrator.execute("witan", "consul", "kv", "export").stderr == ""
 
 
-def test_a_command_names_the_policies_that_it_removes(recommended):
+def test_a_token_update_removes_no_list_unasked(recommended):
     operator = recommended.operator
     token = json.loads(operator.run("witan consul acl token create -service-identity web -format json"))["AccessorID"]
-    assert "these ServiceIdentities" in operator.run(f"witan consul acl token update -id {token} -description x")
+    update = f"witan consul acl token update -id {token} -description x"
+    assert "these ServiceIdentities" in operator.run(update, 1)
+    assert "web" in operator.run(f"{update} -merge-service-identities")
+    assert "web" not in operator.run(f"{update} -no-merge")
 
 
 def test_a_granted_right_names_the_right_that_it_replaces(recommended):

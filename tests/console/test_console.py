@@ -196,7 +196,8 @@ def test_markup_in_keys_and_check_output_stays_text(page, demo):
 
 
 def test_locks_and_sessions_of_all_three_apis(page, demo):
-    session = consul_server.call(demo.consul, "PUT", "/v1/session/create", {"Name": "backup", "Node": "n1"}).json["ID"]
+    fields = {"Name": "backup", "Node": "n1", "NodeChecks": []}
+    session = consul_server.call(demo.consul, "PUT", "/v1/session/create", fields).json["ID"]
     assert consul_server.call(demo.consul, "PUT", f"/v1/kv/backup?acquire={session}").json
     zookeeper = KazooClient(demo.ports["n2"]["zookeeper"])
     zookeeper.start()

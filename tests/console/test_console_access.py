@@ -118,7 +118,7 @@ def test_holder_is_shown_only_with_a_right(recommended):
     admin, alice, stranger, reader, team = (recommended.grant(name, *flags) for name, flags in rights.items())
     assert "main.js" in alice.https(ETCD_PORT, "GET", "/ui/").text
     assert admin.console("cluster").json["status"]["healthy"]
-    lease, session = etcd_lock(alice.etcd()), team.consul("PUT", "/v1/session/create").json["ID"]
+    lease, session = etcd_lock(alice.etcd()), team.consul("PUT", "/v1/session/create", {"TTL": "1h"}).json["ID"]
     assert team.consul("PUT", f"/v1/kv/locks/a?acquire={session}").json
     assert stranger.console("recipes", kind="locks").json["holders"] == {}
     seen = reader.console("recipes", kind="locks").json["holders"]

@@ -92,6 +92,14 @@ def test_a_negated_selector_gives_nothing_after_its_mapping_is_removed(server):
     assert "NodeIdentities" not in server.log_in(KEY.sign(groups=["guests"])).json
 
 
+def test_a_claim_selects_no_built_in_policy(server):
+    add_method(server, OWN_KEYS)
+    server.ask("PUT", "acl/policy", {"Name": "blue"})
+    server.ask("PUT", "acl/binding-rule", {"AuthMethod": "jobs", "BindType": "policy", "BindName": "${value.service}"})
+    assert [one["Name"] for one in server.log_in(KEY.sign(service="blue")).json["Policies"]] == ["blue"]
+    assert "Policies" not in server.log_in(KEY.sign(service="global-management")).json
+
+
 def test_commands_bind_roles_policies_and_templates(recommended):
     operator, job = recommended.operator, recommended.grant("job")
 
@@ -135,7 +143,7 @@ def test_operator_changes_reads_lists_and_deletes_each_kind_of_record(recommende
            "token": new("AccessorID", "token", "clone", "-id", new("AccessorID", "token", "create", "-role-name=r")),
            "binding-rule": new("ID", "binding-rule", "create", "-method=m", "-bind-type=role", "-bind-name=r")}
     for kind, flag in [*((kind, f"-id={one}") for kind, one in reversed(ids.items())), ("auth-method", "-name=m")]:
-        acl(kind, "update", flag, "-description=edited")
+        acl(kind, "update", flag, "-description=edited", *(["-merge-roles"] if kind == "token" else []))
         assert "edited" in acl(kind, "read", flag) and "edited" in acl(kind, "list")
         acl(kind, "delete", flag)
         assert "edited" not in acl(kind, "list")

@@ -236,6 +236,9 @@ def test_primary_that_has_lost_its_data_does_not_erase_the_copy(federate, tmp_pa
     assert two.output.wait_for("it has lost its data or is another cluster", 20)
     consul(two, "intention check", "a", "b", code=1)
     run("del", "/witan/primary", "--endpoints", two.endpoint)
+    assert two.output.wait_for("such as the config entry service-intentions/", 20)
+    consul(two, "intention check", "a", "b", code=1)
+    run("put", "/witan/primary", one.get("/v1/connect/ca/roots").json["TrustDomain"], "--endpoints", two.endpoint)
     eventually(lambda: not two.get("/v1/connect/intentions").json)
 
 

@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import re
 import shutil
 import socket
 import ssl
@@ -40,6 +41,14 @@ def wait_for_copy(secondary, token):
     eventually(lambda: status(secondary, token, "GET", "acl/token/self") == 200, 60)
 
 
+def accept_loss_of_own_records(secondary, token):
+    """The secondary keeps its own `token` until its operator runs the command of the log."""
+    (member,) = secondary.members
+    member.logs("the copy would delete")
+    assert status(secondary, token, "GET", "acl/token/self") == 200
+    secondary.operator.run(re.search("`(witan put /witan/primary .+)`", member.log())[1])
+
+
 @contextlib.contextmanager
 def linked_clusters(folder):
     """Yields the primary, which has the machine `admin`, and the secondary, whose grant `early` precedes the link."""
@@ -56,6 +65,7 @@ def linked_clusters(folder):
         for cluster in (one, two):
             restart_linked(cluster)
         wait_for_link(one, two)
+        accept_loss_of_own_records(two, two.early.field("token"))
         two.members[0].logs("replicating from the datacenter dc1")
         yield one, two
 
@@ -102,7 +112,8 @@ def test_requests_names_and_queries_reach_the_other_datacenter(pair):
 def test_operator_is_told_that_it_is_anonymous_in_another_datacenter(pair):
     one, two = pair
     for command in ("catalog services", "kv export"):
-        assert "you are anonymous in the datacenter dc2" in one.operator.run(f"witan consul {command} -datacenter dc2")
+        refusal = one.operator.run(f"witan consul {command} -datacenter dc2", 1)
+        assert "you are anonymous in the datacenter dc2" in refusal
     for machine in (one.admin, two.operator):
         assert "anonymous" not in machine.run("witan consul catalog services -datacenter dc2")
     assert "use a context of dc1, or a global token" in two.operator.run("witan consul intention create a b", 1)
@@ -331,6 +342,7 @@ def test_old_primary_is_reported_after_a_promotion_and_its_grants_end_in_the_new
 
         replication = two.grant("back", "--admin").field("token")
         restart(one, two, f"--primary-datacenter dc2 --replication-token {replication}")
+        accept_loss_of_own_records(one, token)
         wait_for_copy(one, replication)
         eventually(lambda: all(warning not in each.operator.witan("status") for each in (one, two)))
         assert "repeat the command in the datacenter dc2" in one.operator.run("witan grant admin --revoke", 1)

@@ -34,7 +34,7 @@ def test_service_cannot_take_a_reserved_check_id(callers, name):
 
     node, a = "127.0.0.5", callers.a
     assert agent_call("service/register", {"Name": "a", "Check": {"TTL": "1h"}}) == 200
-    session = new_session(callers, node)
+    session = new_session(callers, node, TTL="1h")
     check = {"Name": name, "ServiceID": "a", "Status": "critical"}
     assert register(a, node, Check=check) == 403
     assert agent_call("check/register", check | {"TTL": "1h"}) == 403

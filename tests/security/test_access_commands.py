@@ -225,7 +225,7 @@ role list
 role update -id=$role -name=r -no-merge -policy-name=q
 role read -name=r
 token create -accessor=11111111-1111-4111-8111-111111111111 -policy-name=p -role-name=r -expires-ttl=1h -meta
-token update -id=11111111 -description=x -service-identity=db -merge-policies
+token update -id=11111111 -description=x -service-identity=db -merge-policies -merge-roles
 token clone -id=11111111 -description=copy
 token read -id=11111111-1111-4111-8111-111111111111
 token delete -id=11111111

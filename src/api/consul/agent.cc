@@ -8,6 +8,7 @@
 #include "api/consul/routes.h"
 #include "foundation/base/digest.h"
 #include "foundation/base/json.h"
+#include "foundation/wire/lossy_json.h"
 #include "services/discovery/registration.h"
 
 namespace witan::api::consul {
@@ -50,6 +51,12 @@ constexpr std::array<Route, kSize> as_local(std::array<Route, kSize> routes) {
 
 // ---- Registration
 
+void delete_copies(const Request& request, Draft& draft, const registry::Service& service) {
+  for (const registry::ServicePtr& copy : copies_of(draft.view(), request.caller, service)) {
+    delete_service(draft, copy->node, copy->id);
+  }
+}
+
 Result<Reply> register_for_caller(const Request& request, Draft& draft, Registration registration) {
   if (std::ranges::any_of(registration.checks, [](const auto& check) { return !check.command.empty(); })) {
     return fail(Code::Refused,
@@ -62,6 +69,10 @@ Result<Reply> register_for_caller(const Request& request, Draft& draft, Registra
     return fail(Code::Invalid, "Invalid check: the ID serfHealth belongs to the agent itself");
   }
   const AgentNode node = node_for(draft.view(), request, registration);
+  if (registration.service) {
+    registration.service->node = node.name;
+    delete_copies(request, draft, *registration.service);
+  }
   TRY(register_on(draft, node, std::move(registration)));
   return empty_reply();
 }
@@ -86,6 +97,7 @@ Result<Reply> register_check(const Request& request, Draft& draft) {
 Result<Reply> deregister_service(const Request& request, Draft& draft) {
   const registry::Service service = TRY(own_service(request, draft));
   delete_service(draft, service.node, service.id);
+  delete_copies(request, draft, service);
   return empty_reply();
 }
 
@@ -137,7 +149,8 @@ Result<Reply> report_as(const Request& request, Draft& draft) {
 }
 
 Result<Reply> update_check(const Request& request, Draft& draft) {
-  const RequestBody body(request.body);
+  // The output of a script may have any bytes, and the report of a failure must not be lost.
+  const RequestBody body(wire::with_valid_characters(request.body));
   const std::string name = body.root()["Status"].text();
   const std::string output = body.root()["Output"].text();
   TRY(body.check());

@@ -34,6 +34,8 @@ std::string text_of(const Request& request, const std::string& visibility) {
   add(request.target.path);
   add(request.caller.address);
   add(request.caller.agent);
+  add(fmt::format("{} {}", request.caller.any_member, request.caller.machine.size()));
+  for (const std::string& address : request.caller.machine) add(address);
   add(visibility);
   for (const auto& [name, value] : request.target.parameters) {
     add(name);

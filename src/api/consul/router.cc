@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <ranges>
 #include <utility>
 
 #include <absl/strings/ascii.h>
@@ -11,6 +12,7 @@
 #include "api/consul/member_client.h"
 #include "core/serving/access/access_control.h"
 #include "foundation/env/activity.h"
+#include "foundation/wire/consul_machine.h"
 #include "foundation/wire/gzip.h"
 
 namespace witan::api::consul {
@@ -107,7 +109,14 @@ discovery::Caller caller_of(const wire::Http1Request& http, const env::PeerInfo&
   if (const std::string_view agent = http.header(kNodeHeader); is_internal(peer) && !agent.empty()) {
     return {std::string(http.header(kAddressHeader)), wire::url_decode(agent).value_or("")};
   }
-  return {env::parse_address(peer.remote).value_or(env::Address{peer.remote}).host};
+  discovery::Caller caller{.address = env::parse_address(peer.remote).value_or(env::Address{peer.remote}).host,
+                           .any_member = !http.header(wire::kAnyMemberHeader).empty()};
+  for (const auto text : std::views::split(http.header(wire::kMachineAddressesHeader), ',')) {
+    constexpr size_t kLongestAddress = 45;  // of IPv6
+    if (caller.machine.size() == wire::kMaxMachineAddresses) break;
+    if (text.size() <= kLongestAddress) caller.machine.emplace(text.begin(), text.end());
+  }
+  return caller;
 }
 
 // Equal ids of two agents only delay an answer. The address counts, so that no other machine can cause that delay.

@@ -80,6 +80,18 @@ std::string node_of_session(const Session& session, const Request& request, cons
   return (named == checks.end() ? agent_node(view, request.caller) : node_of_check(view, request.caller, *named)).name;
 }
 
+// A session that names only serfHealth asks to end with its machine, but only an agent reports the death of a machine.
+// A server of `consul agent` serves Consul's programs unchanged, and a lone member ends together with its callers.
+bool would_outlive_machine(const Session& session, const Request& request, Draft& draft) {
+  const View& view = draft.view();
+  if (session.checks() != registry::Texts{std::string(registry::kMemberCheck)} || view.options().own_node) return false;
+  const auto& members = view.membership().members;
+  if (members.size() == 1 && absl::EqualsIgnoreCase(members.front().name, session.node)) return false;
+  if (!request.caller.agent.empty() && absl::EqualsIgnoreCase(request.caller.agent, session.node)) return false;
+  const auto check = find_check(draft, session.node, registry::kMemberCheck);
+  return !check || !check->source.writable();
+}
+
 Result<Reply> create_session(const Request& request, Draft& draft) {
   Session session = TRY(parse_session(request.body));
   const Duration ttl = TRY(session_ttl(session.ttl, draft.view().options().min_session_ttl));
@@ -112,6 +124,14 @@ Result<Reply> create_session(const Request& request, Draft& draft) {
     if (check && check->status == registry::Status::Critical) {
       return fail(Code::Refused, fmt::format("Check '{}' is in critical state", id));
     }
+  }
+  if (ttl == Duration::zero() && would_outlive_machine(session, request, draft)) {
+    return fail(
+        Code::Invalid,
+        fmt::format(
+            R"(the session would never end, because no agent reports the death of the node {}: give the session a TTL )"
+            R"(or a check, or use `witan agent`. A session with "NodeChecks": [] lasts until it is destroyed)",
+            json_string(session.node)));
   }
   // Consul waits for twice the TTL, so its clients ask for half of the time that they need.
   const int factor = planted(Bug::SessionLastsOneTtl) ? 1 : 2;

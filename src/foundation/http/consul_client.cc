@@ -83,9 +83,9 @@ ConsulAttempt send_to(const ConsulClient& client, env::Address& server, wire::Ht
 }
 
 // True for a request such as `consul leave`, which must not go to a healthy server in place of the named one.
-bool is_about_the_server(std::string_view target) {
-  constexpr std::string_view kRoutes[] = {"/v1/agent/leave", "/v1/agent/reload", "/v1/agent/maintenance",
-                                          "/v1/agent/token/", "/v1/agent/join/"};
+bool is_about_the_server(const ConsulClient& client, std::string_view target) {
+  if (target.starts_with("/v1/agent/maintenance")) return !client.machine.any_member;
+  constexpr std::string_view kRoutes[] = {"/v1/agent/leave", "/v1/agent/reload", "/v1/agent/token/", "/v1/agent/join/"};
   return std::ranges::any_of(kRoutes, [&](std::string_view route) { return target.starts_with(route); });
 }
 
@@ -94,7 +94,7 @@ bool is_about_the_server(std::string_view target) {
 std::vector<env::Address> servers_for(const ConsulClient& client, std::string_view target) {
   std::vector<env::Address> servers = client.servers;
   if (servers.empty()) return servers;
-  if (!is_about_the_server(target)) {
+  if (!is_about_the_server(client, target)) {
     std::ranges::rotate(servers, servers.begin() + static_cast<ptrdiff_t>(client.first % servers.size()));
     std::vector<env::Address> failed;
     for (const env::Address& one : std::exchange(servers, {}))
@@ -174,7 +174,7 @@ Result<wire::Http1Answer> send_and_judge(const ConsulClient& client, env::Addres
 }
 
 Result<wire::Http1Answer> send_to_cluster(const ConsulClient& client, wire::Http1Call call, Duration timeout) {
-  const bool has_choice = env::attempts_for(client.servers) > 1 && !is_about_the_server(call.url.target);
+  const bool has_choice = env::attempts_for(client.servers) > 1 && !is_about_the_server(client, call.url.target);
   if (!has_choice || client.stale) return send_to_any(client, call, timeout);
   std::optional<env::Address> server = client.chosen->get();
   // A copy of the client may have other servers.
@@ -236,6 +236,7 @@ Result<ConsulAnswer> ConsulClient::call(std::string_view method, ConsulUrl url, 
   if (!datacenter.empty()) url.with("dc", datacenter);
   if (stale) url.with("stale");
   wire::Http1Call request{.method = std::string(method), .url = {.target = url.text()}, .body = std::string(body)};
+  machine.describe_in(request);
   wire::Http1Answer received = TRY(send_with_renewal(*this, std::move(request), timeout + url.wait()));
   const uint64_t index = std::strtoull(std::string(received.header("x-consul-index")).c_str(), nullptr, 10);
   ConsulAnswer answer{.status = received.status, .index = index, .body = std::move(received.body)};

@@ -15,6 +15,7 @@
 #include "foundation/http/chosen_server.h"
 #include "foundation/http/token_renewal.h"
 #include "foundation/os/tls_client.h"
+#include "foundation/wire/consul_machine.h"
 
 namespace witan::http {
 
@@ -73,6 +74,7 @@ struct ConsulClient {
   std::shared_ptr<ChosenServer> chosen = std::make_shared<ChosenServer>();
   std::shared_ptr<TokenRenewal> renewal{};         // null: the rejection of `token` is final
   mutable std::shared_ptr<KeptConnection> kept{};  // null: none, also after a failed request
+  wire::ConsulMachine machine{};
 
   // Returns a copy for many requests in a row, which only one thread may use.
   ConsulClient with_one_connection() const;

@@ -55,7 +55,7 @@ std::string strict_pem(const std::string& text) {
 }
 
 Result<FileContents> parse_pem(const std::string& bytes, std::string password) {
-  const std::string text = strict_pem(TRY(normalize_text(bytes)));
+  const std::string text = strict_pem(TRY(normalize_lines(bytes)));
   FileContents out;
   OpenSslPointer<BIO, BIO_free> pem(BIO_new_mem_buf(text.c_str(), -1));
   while (X509* const next = PEM_read_bio_X509_AUX(pem.get(), nullptr, copy_pass_phrase, &password)) {

@@ -65,7 +65,7 @@ Result<std::vector<ClusterKey>> parse_cluster_keys(std::string_view bytes, std::
     if (warnings != nullptr) warnings->push_back(std::move(warning));
   };
   if (bytes.size() > kMaxFileBytes) warn(fmt::format("only the first {} bytes are used", kMaxFileBytes));
-  const std::string normalized = TRY(normalize_text(bytes.substr(0, kMaxFileBytes)));
+  const std::string normalized = TRY(normalize_lines(bytes.substr(0, kMaxFileBytes)));
   std::string_view text = normalized;
   std::vector<ClusterKey> keys;
   for (size_t number = 1; !text.empty(); ++number) {

@@ -34,32 +34,6 @@ Result<std::string> read_whole_file(const std::string& path, size_t max_mib) {
   return read_to_end(file.get(), max_mib);
 }
 
-Result<std::string> normalize_text(std::string_view bytes) {
-  constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
-  if (bytes.starts_with("\xff\xfe") || bytes.starts_with("\xfe\xff")) {
-    return fail(Code::Invalid, "line 1 has the byte order mark of UTF-16 or UTF-32: save the file as UTF-8");
-  }
-  std::string out;
-  out.reserve(bytes.size());
-  for (size_t number = 1; !bytes.empty(); ++number) {
-    // Files that were joined with `cat` also have marks in later lines.
-    while (bytes.starts_with(kByteOrderMark)) bytes.remove_prefix(kByteOrderMark.size());
-    const std::string_view line(bytes.begin(),
-                                std::ranges::find_if(bytes, [](char c) { return c == '\r' || c == '\n'; }));
-    if (line.contains('\0')) {
-      return fail(
-          Code::Invalid,
-          fmt::format("line {} has a NUL byte, as UTF-16 and binary files do: save the file as UTF-8 text", number));
-    }
-    out += line;
-    bytes.remove_prefix(line.size());
-    if (bytes.empty()) break;
-    out += '\n';
-    bytes.remove_prefix(bytes.starts_with("\r\n") ? 2 : 1);
-  }
-  return out;
-}
-
 std::string_view without_last_line_ends(std::string_view text) {
   const size_t last_visible = text.find_last_not_of(" \t\r\n");
   return text.substr(0, text.find_first_of("\r\n", last_visible == std::string_view::npos ? 0 : last_visible));

@@ -32,7 +32,7 @@ std::vector<RevocationList> parse_revocation_lists(const std::string& bytes) {
     out.emplace_back(list);
     return out;
   }
-  const std::string text = normalize_text(bytes).value_or("");
+  const std::string text = normalize_lines(bytes).value_or("");
   const OpenSslPointer<BIO, BIO_free> pem(BIO_new_mem_buf(text.c_str(), -1));
   std::string no_password;
   while (X509_CRL* const list = PEM_read_bio_X509_CRL(pem.get(), nullptr, nullptr, no_password.data())) {

@@ -11,7 +11,7 @@
 #include <boost/json/value.hpp>
 
 #include "foundation/base/json.h"
-#include "foundation/base/utf8.h"
+#include "foundation/base/text_input.h"
 
 namespace witan::wire {
 namespace {
@@ -25,30 +25,6 @@ bool same_field_name(std::string_view a, std::string_view b) {
     if (a.empty() || b.empty()) return a.empty() && b.empty();
     if (absl::ascii_tolower(a[0]) != absl::ascii_tolower(b[0])) return false;
   }
-}
-
-// True if `text` begins with the escape of a surrogate whose second digit is one of `digits`.
-bool begins_with_surrogate(std::string_view text, std::string_view digits) {
-  return text.size() >= 6 && text.starts_with("\\u") && absl::ascii_tolower(text[2]) == 'd' &&
-         digits.contains(absl::ascii_tolower(text[3])) && absl::ascii_isxdigit(text[4]) &&
-         absl::ascii_isxdigit(text[5]);
-}
-
-// Replaces the characters that Go's parser replaces and Boost's parser refuses.
-std::string with_valid_characters(std::string_view text) {
-  std::string out;
-  while (!text.empty()) {
-    size_t valid = text.starts_with("\\\\") ? 2 : utf8_length(text);
-    size_t invalid = valid == 0 ? 1 : 0;
-    if (begins_with_surrogate(text, "89ab") && begins_with_surrogate(text.substr(6), "cdef")) {
-      valid = 12;
-    } else if (begins_with_surrogate(text, "89abcdef")) {
-      invalid = 6;
-    }
-    out += invalid > 0 ? "\xef\xbf\xbd" : text.substr(0, valid);
-    text.remove_prefix(invalid > 0 ? invalid : valid);
-  }
-  return out;
 }
 
 }  // namespace
@@ -73,16 +49,12 @@ JsonDocument::JsonDocument(std::string_view text, UnknownFields unknown) : state
   unsigned char stack[BOOST_JSON_STACK_BUFFER_SIZE];
   boost::json::parser parser({}, {}, stack);
   parser.reset(&state_->memory);
-  std::string_view read = text.substr(0, parser.write(text, error));
-  const std::string repaired = error ? with_valid_characters(text) : std::string();
-  if (error && repaired != text) {
-    parser.reset(&state_->memory);
-    read = std::string_view(repaired).substr(0, parser.write(repaired, error));
-  }
+  const std::string_view read = text.substr(0, parser.write(text, error));
   if (!error) {
     state_->root = parser.release();
     return;
   }
+  if (const std::string problem = encoding_problem(text); !problem.empty()) state_->report("invalid JSON: " + problem);
   const auto line = std::ranges::count(read, '\n') + 1;
   state_->report(text.empty() ? "EOF" : fmt::format("invalid JSON: {} in line {}", error.message(), line));
 }

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "foundation/wire/lossy_json.h"
+
 namespace witan::wire {
 namespace {
 
@@ -41,12 +43,19 @@ TEST(Json, DurationsHaveTheSyntaxOfGo) {
   for (const auto* text : {"", "5", "-1s", "1d", "inf", "9999999h"}) EXPECT_FALSE(parse_duration(text)) << text;
 }
 
-TEST(Json, BadCharactersInAStringAreReplacedAsInGo) {
-  const JsonDocument document("[\"\xe4t\", \"\\uD83D\\ud83d\\ude00\\udc00\", \"\\\\ud83d\"]");
+TEST(Json, BadCharactersAreRejectedWithTheCause) {
+  EXPECT_EQ(JsonDocument("[\n\"\xe4t\"]").check().error().message,
+            "invalid JSON: line 2 is not valid UTF-8: save the file as UTF-8");
+  EXPECT_TRUE(JsonDocument("\xef\xbb\xbf{}").check().error().message.contains("byte order mark"));
+  EXPECT_FALSE(JsonDocument(R"(["\ud83d"])").check());
+}
+
+TEST(Json, BadCharactersOfLossyJsonAreReplacedAsInGo) {
+  const JsonDocument document(with_valid_characters("[\"\xe4t\", \"\\uD83D\\ud83d\\ude00\\udc00\", \"\\\\ud83d\"]"));
   EXPECT_EQ(document.root().texts(), (Texts{"\uFFFDt", "\uFFFD\U0001F600\uFFFD", "\\ud83d"}));
   EXPECT_TRUE(document.check());
   for (const char* bad : {"[\xe4]", "\"\xe4", "\"\\\xe4\"", "\"\\ud8\""})
-    EXPECT_FALSE(JsonDocument(bad).check()) << bad;
+    EXPECT_FALSE(JsonDocument(with_valid_characters(bad)).check()) << bad;
 }
 
 }  // namespace

@@ -36,6 +36,8 @@ int print_text(std::string_view text);
 int print_columns(std::vector<std::vector<std::string>> rows, size_t gap);
 // Returns the contents of a file, or of standard input for "-". Errors: Io; Exhausted, above `max_mib` MiB.
 Result<std::string> read_input(const std::string& path, size_t max_mib);
+// The same for a text. Further error: Invalid, of normalize_text().
+Result<std::string> read_text_input(const std::string& path, size_t max_mib);
 
 // Puts `context` and a colon in front of the message of an error.
 template <class T>

@@ -117,7 +117,7 @@ constexpr ConsulCommand kConsulCommands[] = {
     {"acl token update", "", "Change a token.",
      "id=ID accessor-id=ID description=TEXT policy-id=ID policy-name=NAME service-identity=NAME[:DC] "
      "node-identity=NAME:DC role-id=ID role-name=NAME merge-policies merge-roles merge-service-identities "
-     "merge-node-identities meta format=pretty|json templated-policy=NAME var=name:VALUE",
+     "merge-node-identities no-merge meta format=pretty|json templated-policy=NAME var=name:VALUE",
      consul_acl<acl_update, AclKind::Token>},
     {"catalog datacenters", "", "List the datacenters, the nearest first.", "", consul_datacenters},
     {"catalog nodes", "", "List the nodes, or the nodes of one service.",
@@ -216,11 +216,11 @@ Result<int> run_consul_action(const ConsulCommand& command, std::span<const std:
     const std::string value = flags.text(flag.substr(1));
     return !value.empty() && value != "false";
   };
-  for (const std::string& line : idle_flag_warnings(fmt::format("consul {}", command.name), is_given))
-    print_error(line);
+  const std::vector<std::string> warnings = TRY(check_idle_flags(fmt::format("consul {}", command.name), is_given));
+  for (const std::string& line : warnings) print_error(line);
   if (offline) return command.action({}, flags);
   const ConsulClient client = TRY(in_context("Error connecting to Consul agent", read_consul_client(flags)));
-  warn_if_anonymous_in_datacenter(client);
+  TRY(check_known_in_datacenter(client));
   Result<int> code =
       command.action != nullptr ? command.action(client, flags) : command.with_files(client, flags, read);
   if (code) return code;
@@ -304,6 +304,11 @@ int print_columns(std::vector<std::vector<std::string>> rows, size_t gap) {
 Result<std::string> read_input(const std::string& path, size_t max_mib) {
   return in_context("Error! Failed to read file: " + path,
                     path == "-" ? os::read_to_end(STDIN_FILENO, max_mib) : os::read_whole_file(path, max_mib));
+}
+
+Result<std::string> read_text_input(const std::string& path, size_t max_mib) {
+  const std::string bytes = TRY(read_input(path, max_mib));
+  return in_context(path == "-" ? "standard input" : path, normalize_text(bytes));
 }
 
 }  // namespace witan::cli

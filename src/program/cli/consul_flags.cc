@@ -1,18 +1,24 @@
 #include "program/cli/consul_flags.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <memory>
+#include <span>
 #include <string>
+#include <vector>
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/numbers.h>
+#include <absl/strings/str_join.h>
 #include <absl/strings/str_split.h>
 #include <absl/strings/strip.h>
 #include <fmt/format.h>
 
 #include "client/library/client_config.h"
+#include "foundation/env/shared_name.h"
 #include "foundation/os/boot_time.h"
 #include "foundation/os/input_file.h"
+#include "foundation/os/interfaces.h"
 #include "foundation/os/machine.h"
 #include "program/cli/connection_advice.h"
 #include "program/cli/status.h"
@@ -61,6 +67,17 @@ Result<os::TlsClient> read_consul_tls(const GoFlags& flags, std::string_view add
   policy.server_name = flags.text("tls-server-name", consul_variable("CONSUL_TLS_SERVER_NAME"));
   policy.verifies_server = TRY(tls_switch("CONSUL_HTTP_SSL_VERIFY", true));
   return os::TlsClient::load(std::move(files), std::move(policy));
+}
+
+// A member knows a caller by the source address of its connection, which may depend on the route to that member.
+std::string addresses_of_machine(std::span<const env::Address> servers) {
+  if (std::ranges::all_of(servers, &env::Address::is_loopback)) return "";
+  std::vector<std::string> addresses;
+  for (const os::InterfaceAddress& one : os::network_interfaces()) {
+    const bool is_local = env::Address{one.address}.is_loopback() || one.address.starts_with("fe80:");
+    if (!is_local && addresses.size() < wire::kMaxMachineAddresses) addresses.push_back(one.address);
+  }
+  return addresses.size() > 1 ? absl::StrJoin(addresses, ",") : "";
 }
 
 // As for the other commands: -context, or the selected context unless an address is named. Empty: none.
@@ -135,6 +152,7 @@ Result<ConsulClient> read_client_of_context(const GoFlags& flags, const os::Cont
   const bool logs_in = connection.follows_context && connection.token.empty() && !connection.options.user.empty();
   ConsulClient client = TRY(logs_in && flags.is_on("keep-trying") ? client_with_late_login(connection, context)
                                                                   : consul_client_of(connection));
+  if (!flags.text("http-addr").empty()) client.machine.any_member = false;
   client.datacenter = flags.text("datacenter");
   client.stale = flags.is_on("stale");
   return client;
@@ -153,6 +171,7 @@ Result<ConsulClient> consul_client_of(const Connection& connection) {
       library::parse_client_config(addresses, addresses.starts_with("http://") ? ClientOptions() : connection.options));
   ConsulClient client{.servers = consul.endpoints, .first = os::random_seed(), .token = connection.token};
   if (client.token.find_first_of("\r\n") != std::string::npos) return fail(Code::Invalid, "the token has a line break");
+  client.machine = {addresses_of_machine(client.servers), env::attempts_for(client.servers) > 1};
   client.tls = TRY(os::TlsClient::load(consul.certificates, {}));
   if (client.token.empty() && !connection.options.user.empty())
     client.token = TRY(log_in_for_consul(connection, connection.options.user));
@@ -196,6 +215,7 @@ Result<ConsulClient> read_consul_client(const GoFlags& flags) {
     }
     client.servers.push_back(TRY(env::parse_address(plain)));
   }
+  client.machine.addresses = addresses_of_machine(client.servers);
   return client;
 }
 

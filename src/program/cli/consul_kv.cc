@@ -74,16 +74,20 @@ bool sees_secrets(const ConsulClient& client) {
 
 // A listing omits the entries that the caller may not read, but the read of one such entry is denied. So a name that
 // only a rule for the whole prefix covers shows whether the caller has such a rule.
-void warn_of_partial_export(const ConsulClient& client, const std::string& prefix) {
+Result<> check_export_is_whole(const ConsulClient& client, const std::string& prefix) {
   const Result<ConsulAnswer> probe = client.call("GET", ConsulUrl("kv/" + prefix + "~export"));
   if (!probe && http::consul_status(probe.error()) == 403) {
-    print_error(fmt::format(
-        "witan: warning: you may not read all entries with the prefix '{}', so the export may be incomplete", prefix));
-  } else if (const Result<bool> has_acls = prove_administrator(client);
-             !has_acls || (*has_acls && !sees_secrets(client))) {
+    return fail(
+        Code::Refused,
+        fmt::format("Error! You may not read all entries with the prefix '{}', so the export may be incomplete: "
+                    "export a prefix that you may read",
+                    prefix));
+  }
+  if (const Result<bool> has_acls = prove_administrator(client); !has_acls || (*has_acls && !sees_secrets(client))) {
     // No answer shows a denial inside the prefix.
     print_error("witan: note: it is unknown whether a narrower rule hides entries from you");
   }
+  return {};
 }
 
 // Asks whether all entries fit the quotas of their prefixes. A real Consul and earlier releases lack the route.
@@ -179,7 +183,7 @@ Result<int> consul_kv_delete(const ConsulClient& client, const GoFlags& flags) {
 Result<int> consul_kv_export(const ConsulClient& client, const GoFlags& flags) {
   const std::string prefix = TRY(key_argument(flags, true));
   const KvPairs found = TRY(in_context(kQueryFailed, client.read(ConsulUrl("kv/" + prefix).with("recurse"))));
-  warn_of_partial_export(client, prefix);
+  TRY(check_export_is_whole(client, prefix));
   if (found.pairs.empty()) return print_line("[]");
   print_line("[");
   for (const KvPair& pair : found.pairs) {

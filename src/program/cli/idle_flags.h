@@ -7,10 +7,13 @@
 #include <string_view>
 #include <vector>
 
+#include "foundation/base/result.h"
+
 namespace witan::cli {
 
 // Returns a line for each idle flag. `is_given` must be false for a switch that is off, and for an unknown name.
-std::vector<std::string> idle_flag_warnings(std::string_view command,
-                                            const std::function<bool(std::string_view)>& is_given);
+// Error: Invalid, if ignoring a flag would drop a condition or a limit, or would change another record.
+Result<std::vector<std::string>> check_idle_flags(std::string_view command,
+                                                  const std::function<bool(std::string_view)>& is_given);
 
 }  // namespace witan::cli

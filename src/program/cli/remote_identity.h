@@ -5,8 +5,8 @@
 
 namespace witan::cli {
 
-// Prints a warning if the other datacenter takes the caller for anonymous. Consul's API omits hidden rows without an
-// error, so an empty list would otherwise look like an empty datacenter. Blocks for one request.
-void warn_if_anonymous_in_datacenter(const http::ConsulClient& client);
+// Error: Refused, if the other datacenter ignores the caller's credentials. Consul's API omits hidden rows without an
+// error, so an empty list would otherwise look like an empty datacenter. Blocks for up to two requests.
+Result<> check_known_in_datacenter(const http::ConsulClient& client);
 
 }  // namespace witan::cli

@@ -98,8 +98,9 @@ Result<std::string> read_services(const std::string& path) {
 }
 
 Result<std::string> read_hcl(const std::string& source, std::string_view bytes) {
-  const std::string text = TRY(os::normalize_text(bytes));
-  const config::Document document = TRY(config::Document::parse(source, text, config::Syntax::Hcl));
+  const Result<std::string> text = normalize_text(bytes);
+  if (!text) return fail(text.error().code, fmt::format("{}: {}", source, text.error().message));
+  const config::Document document = TRY(config::Document::parse(source, *text, config::Syntax::Hcl));
   return config::json_of({.kind = config::Value::Kind::Object, .children = document.entries()});
 }
 

@@ -55,8 +55,10 @@ std::optional<std::string> environment(const std::string& name) {
   return std::string(value);
 }
 
+template <Result<std::string> (*kNormalize)(std::string_view)>
 Result<std::string> read_file(const std::string& path) {
-  Result<std::string> text = os::read_text_file(path);
+  Result<std::string> text = os::read_whole_file(path);
+  if (text) text = kNormalize(*text);
   if (!text) text.error().message.insert(0, fmt::format("the configuration file {} cannot be read: ", path));
   return text;
 }
@@ -163,12 +165,13 @@ int with_output_checked(int exit_code) {
 
 config::ConfigSources sources_of_process() {
   config::ConfigSources sources{.environment = environment,
-                                .read_file = read_file,
+                                .read_file = read_file<normalize_text>,
                                 .list = [](const std::string& path) { return os::Disk().list(path); },
                                 .interfaces = os::network_interfaces,
                                 .host_name = os::describe_host().name,
                                 .is_same_host = os::is_same_host,
-                                .own_address_towards = os::own_address_towards};
+                                .own_address_towards = os::own_address_towards,
+                                .read_java_file = read_file<normalize_lines>};
   for (const std::string& variable : os::environment_with({})) {
     sources.variables.push_back(variable.substr(0, variable.find('=')));
   }

@@ -67,7 +67,7 @@ Result<> apply_configuration_file(config::Config& config, const GivenSettings& a
   if (!arguments.zoo_path.empty()) {
     warn_of_script_properties(config, arguments.zoo_path, arguments.defined, sources);
     Function<Result<std::string>(const std::string&)> read_file = [&](const std::string& path) {
-      return sources.read_file(path);
+      return sources.read_java_file(path);
     };
     return apply_zoo_file(config, arguments.zoo_path, arguments.defined, read_file);
   }

@@ -100,6 +100,8 @@ TEST_F(ConsulAgentConfig, ReadsConfigEntriesInEachFormAndWarnsOfUnusableOnes) {
                                      "settings without effect here: config_entries.other"));
   EXPECT_THAT(read("-data-dir d -bind 10.0.0.2 -join 10.0.0.1 -config-file c/b.hcl")->warnings,
               ::testing::Contains("settings without effect here: config_entries"));
+  files_["c/b.hcl"] = R"(config_entries { bootstrap { kind = "service-intentions", name = "b", sorces = [] } })";
+  EXPECT_FALSE(read("-dev -config-file c/b.hcl"));
 }
 
 TEST_F(ConsulAgentConfig, RefusesUnknownKeysAndUnsupportedSecurity) {

@@ -257,11 +257,12 @@ Result<> check_initial_entry(std::string_view json) {
   return discovery::validate_proxy_config(TRY(mesh::parse_config_entry(json)).config);
 }
 
-// Releases without the mesh have accepted any value, so an unusable entry is only a warning.
-void merge_config_entries(AgentSettings& settings, const Document& document, const Value& block) {
+// Releases without the mesh have accepted any value, so an unusable entry is only a warning. Intentions are the
+// exception, because a missing denial opens a service.
+Result<> merge_config_entries(AgentSettings& settings, const Document& document, const Value& block) {
   if (block.kind != Value::Kind::Object) {
     settings.without_effect.insert("config_entries");
-    return;
+    return {};
   }
   for (const Value& field : block.children) {
     if (!field.has_name("bootstrap")) {
@@ -273,11 +274,14 @@ void merge_config_entries(AgentSettings& settings, const Document& document, con
         settings.options.mesh.initial_entries.push_back(json_of(entry));
         const std::string idle = mesh::idle_in_config_entry(wire::JsonDocument(json_of(entry)).root());
         if (!idle.empty()) settings.ignored_entries.push_back(fmt::format("{}: {}", document.place(entry), idle));
+      } else if (wire::JsonDocument(json_of(entry)).root()["Kind"].text() == "service-intentions") {
+        return usable;
       } else {
         settings.ignored_entries.push_back(usable.error().message + "; the config entry is ignored");
       }
     }
   }
+  return {};
 }
 
 // Returns a copy of `value` for each of its innermost fields, with only that field.
@@ -317,7 +321,7 @@ void drop_if_unusable(AgentSettings& settings, const Document& document, Value& 
 Result<> merge_agent_entry(AgentSettings& settings, const Document& document, const Value& entry) {
   if (TRY(read_definition_entry(document, entry, settings.definitions))) return {};
   if (entry.has_name("configentries")) {
-    for (const Value& block : entry.items()) merge_config_entries(settings, document, block);
+    for (const Value& block : entry.items()) TRY(merge_config_entries(settings, document, block));
     return {};
   }
   if (is_replaced(settings, entry)) {

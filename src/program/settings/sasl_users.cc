@@ -212,9 +212,8 @@ class JaasReader {
 Result<Passwords> parse_sasl_users(std::string_view path, std::string_view contents) {
   Passwords out;
   for (size_t line = 1; !contents.empty(); ++line) {
-    std::string_view text = contents.substr(0, contents.find('\n'));
+    const std::string_view text = contents.substr(0, contents.find('\n'));
     contents.remove_prefix(std::min(text.size() + 1, contents.size()));
-    if (text.ends_with('\r')) text.remove_suffix(1);
     if (trimmed(text).empty() || trimmed(text).starts_with('#')) continue;
     const size_t colon = text.find(':');
     if (colon == 0 || colon == std::string_view::npos || colon + 1 == text.size()) {

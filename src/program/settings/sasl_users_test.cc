@@ -14,7 +14,7 @@ using ::testing::HasSubstr;
 using ::testing::Not;
 
 TEST(SaslUsersTest, ParsesOneUserPerLine) {
-  EXPECT_EQ(parse_sasl_users("f", "# who\nann:a:b c \r\n\nb\xc3\xa4r:p\xc3\xa4ss"),
+  EXPECT_EQ(parse_sasl_users("f", "# who\nann:a:b c \n\nb\xc3\xa4r:p\xc3\xa4ss"),
             (Passwords{{"ann", "a:b c "}, {"b\xc3\xa4r", "p\xc3\xa4ss"}}));
   EXPECT_EQ(parse_sasl_users("f", ""), Passwords());
 }

@@ -24,6 +24,8 @@ struct ConfigSources {
   std::function<bool(const std::string&, const std::string&)> is_same_host{};  // may be null
   Refusals refusals{};
   std::function<std::string(const std::string& host)> own_address_towards{};  // may be null
+  // For ZooKeeper's files, which may be in Latin-1. `read_file` accepts only UTF-8.
+  std::function<Result<std::string>(const std::string& path)> read_java_file = read_file;
 };
 
 // Applies the WITAN_ variables of the settings `known`.

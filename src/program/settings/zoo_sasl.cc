@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <vector>
+#include "foundation/base/text_input.h"
 
 namespace witan::config {
 
@@ -29,8 +30,11 @@ Result<api::zookeeper::KerberosSettings> kerberos_of(const ZooSettings& settings
 // As in ZooKeeper, a JAAS file without the section is allowed.
 Result<> apply_jaas_file(const ZooSettings& settings, ZooTls::ReadFile& read_file) {
   Config& config = settings.config;
-  const std::string contents = TRY(read_file(settings.jaas_file));
-  const std::optional<JaasSection> section = TRY(parse_jaas(settings.jaas_file, contents, settings.jaas_section));
+  // Unlike properties, Java reads this file as UTF-8.
+  const std::string bytes = TRY(read_file(settings.jaas_file));
+  const Result<std::string> contents = normalize_text(bytes);
+  if (!contents) return fail(Code::Invalid, fmt::format("{}: {}", settings.jaas_file, contents.error().message));
+  const std::optional<JaasSection> section = TRY(parse_jaas(settings.jaas_file, *contents, settings.jaas_section));
   if (!section) {
     config.warnings.push_back(
         fmt::format("{} has no section {}, so SASL is disabled", settings.jaas_file, settings.jaas_section));

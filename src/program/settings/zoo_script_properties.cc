@@ -46,7 +46,7 @@ void warn_of_script_properties(Config& config, const std::string& zoo_path, std:
     review(variable, sources.environment(variable).value_or(""));
   const std::string directory = zoo_path.substr(0, zoo_path.rfind('/') + 1);  // empty without a slash
   for (const std::string& path : {directory + "zookeeper-env.sh", directory + "java.env"})
-    review(path, sources.read_file(path).value_or(""));
+    review(path, sources.read_java_file(path).value_or(""));
 }
 
 }  // namespace witan::config

@@ -67,8 +67,10 @@ std::optional<env::Address> ZooTls::secure_address() const {
 Result<std::string> ZooTls::password(const std::string& store, ReadFile& read_file) const {
   const std::string path = text(store + ".passwordPath");
   if (path.empty()) return text(store + ".password");
-  const std::string contents = TRY(read_file(path));
-  return std::string(os::without_last_line_ends(contents));
+  const std::string bytes = TRY(read_file(path));
+  const Result<std::string> contents = normalize_text(bytes);
+  if (!contents) return fail(Code::Invalid, path + ": " + contents.error().message);
+  return std::string(os::without_last_line_ends(*contents));
 }
 
 Result<os::CertificateFiles> ZooTls::stores(const std::string& prefix, bool needs_trust, ReadFile& read_file,

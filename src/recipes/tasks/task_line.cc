@@ -7,7 +7,6 @@
 #include <absl/strings/numbers.h>
 #include <fmt/format.h>
 
-#include "foundation/base/utf8.h"
 #include "foundation/wire/json.h"
 
 namespace witan::tasks {
@@ -43,7 +42,6 @@ Result<> read_line_data(const wire::Json& root, std::string& data) {
 
 Result<Submission> parse_task_line(std::string_view line, Submission task) {
   if (line.size() > kLongestTaskLine) return fail(Code::Invalid, "the line has more than 7 MiB");
-  if (!is_utf8(line)) return fail(Code::Invalid, "the line is not UTF-8: convert the file, or use data_base64");
   const wire::JsonDocument document(line, wire::JsonDocument::UnknownFields::Refuse);
   const wire::Json root = document.root();
   if (!root.is_object()) return fail(Code::Invalid, R"(the line is no object of JSON, such as {"id":"a","data":"b"})");

@@ -11,6 +11,7 @@
 #include "foundation/base/log.h"
 #include "foundation/base/rng.h"
 #include "foundation/env/network.h"
+#include "foundation/wire/consul_machine.h"
 #include "services/mesh/identity.h"
 #include "services/proxy/traffic.h"
 
@@ -52,6 +53,7 @@ struct Context {
   Instant second_begin;
   size_t complaints = 0;
   TokenAfter token_after{};
+  wire::ConsulMachine machine{};
   Traffic traffic{};
   std::set<std::string> idle_warnings{};  // that were logged
 };

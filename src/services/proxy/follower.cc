@@ -45,6 +45,7 @@ void Follower::ask() {
   wire::Http1Call call{.method = "GET", .url = {.authority = server.text(), .target = std::move(target)}};
   sent_token_ = context_.token;
   if (!context_.token.empty()) call.set_default("X-Consul-Token", context_.token);
+  context_.machine.describe_in(call);
   const Result<std::string> request = wire::encode_http1_call(std::move(call));
   if (!request) return finish(request.error());
 

@@ -24,6 +24,7 @@ Proxy::Proxy(Environment environment, Options options, Handlers handlers)
       use_(std::move(environment.use)), handlers_(std::move(handlers)), keeps_trying_(options.keeps_trying),
       timer_(environment.loop), start_timer_(environment.loop) {
   context_.token_after = std::move(options.token_after);
+  context_.machine = std::move(options.machine);
   roots_.emplace(context_, "/v1/agent/connect/ca/roots?", "the roots",
                  Follower::Handlers{[this](const auto& answer) { return take_roots(answer); }, failure_handler(true)});
   if (options.plan) {

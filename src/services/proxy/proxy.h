@@ -47,6 +47,7 @@ struct Options {
   TokenAfter token_after{};
   bool keeps_trying = false;    // a missing right or registration does not end a starting proxy
   std::string registered_as{};  // with `plan`: the id under which the caller registers the proxy; empty: none
+  wire::ConsulMachine machine{};
 };
 
 class Proxy {

@@ -49,6 +49,7 @@ void WarningCheck::put(const std::string& target, std::string body, std::string 
   wire::Http1Call call{.method = "PUT", .url = {.authority = server.text(), .target = target}};
   call.body = std::move(body);
   if (!context_.token.empty()) call.set_default("X-Consul-Token", context_.token);
+  context_.machine.describe_in(call);
   const Result<std::string> request = wire::encode_http1_call(std::move(call));
   if (!request) return;
   auto answered = [this, result = std::move(result)](const Result<wire::Http1Answer>& answer) {

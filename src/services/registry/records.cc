@@ -10,6 +10,7 @@
 #include "foundation/base/crc32c.h"
 #include "foundation/base/json.h"
 #include "foundation/base/rng.h"
+#include "foundation/wire/lossy_json.h"
 #include "foundation/wire/url.h"
 
 namespace witan::registry {
@@ -36,7 +37,7 @@ Result<Record> decode_json(std::string_view value, Read read) {
     return fail(Code::Invalid, fmt::format("the value has {} bytes, but the limit is {}", value.size(), kMaxValue));
   }
   if (value.empty()) return fail(Code::Invalid, "the value is empty, but must be a JSON object");
-  const wire::JsonDocument document(value);
+  const wire::JsonDocument document(wire::with_valid_characters(value));
   if (const auto version = document.root()["version"].number(kVersion); version != kVersion) {
     return fail(Code::Invalid, fmt::format("the value has version {}, but only {} is known", version, kVersion));
   }

@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "foundation/base/json.h"
+#include "foundation/base/text_input.h"
 #include "foundation/wire/hcl.h"
 #include "foundation/wire/json.h"
 
@@ -158,11 +159,10 @@ Result<std::vector<Rule>> rules_of_document(const HclValue& root) {
 }  // namespace
 
 Result<std::vector<Rule>> parse_rules(std::string_view text) {
-  if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);  // the byte order mark of UTF-8
   // A comment ends only at LF, so the first comment would hide all later rules of a file whose lines end in CR.
-  std::string lines(text);
-  if (!lines.contains('\n')) std::ranges::replace(lines, '\r', '\n');
-  text = lines;
+  const Result<std::string> lines = normalize_text(text);
+  if (!lines) return fail(Code::Invalid, "Failed to parse ACL rules: " + lines.error().message);
+  text = *lines;
   const bool is_json = wire::hcl::skip_hcl_comments(text).starts_with('{');
   if (const Result<> valid = is_json ? wire::JsonDocument(text).check() : Result<>(); !valid) {
     return fail(Code::Invalid, "Failed to parse ACL rules: " + valid.error().message);

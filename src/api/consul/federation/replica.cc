@@ -6,7 +6,9 @@
 #include <fmt/format.h>
 
 #include "api/consul/federation/copied_roles.h"
+#include "api/consul/federation/receipt.h"
 #include "core/auth/judge.h"
+#include "foundation/base/shell_word.h"
 #include "services/mesh/config_entries.h"
 #include "services/mesh/roots.h"
 
@@ -168,16 +170,56 @@ std::string trust_domain_in(const wire::TextMap& primary) {
   return roots == primary.end() ? "" : wire::JsonDocument(roots->second).root()["trust_domain"].text();
 }
 
+std::string command_to_accept(const wire::TextMap& primary) {
+  return fmt::format("witan put {} {}", kPrimaryKey, shell_word(trust_domain_in(primary)));
+}
+
+// Describes the records that a copy would delete or replace.
+wire::Texts own_records(const View& view, const auth::Tables& own, const auth::Tables& primary_tables,
+                        const wire::TextMap& primary_keys) {
+  wire::Texts records;
+  for (const auto& [key, version] : view.keys_in(prefix_range(mesh::kConfigEntries))) {
+    const auto theirs = primary_keys.find(std::string(key.view()));
+    if (theirs != primary_keys.end() && theirs->second == version->value.view()) continue;
+    records.push_back(fmt::format("config entry {}", key.view().substr(mesh::kConfigEntries.size())));
+  }
+  for (const auth::Policy& policy : own.policies) {
+    if (primary_tables.policy(policy.id) == nullptr) records.push_back("policy " + policy.name);
+  }
+  for (const auth::Role& role : own.roles) {
+    const bool is_shared = std::ranges::count(primary_tables.roles, role.id, &auth::Role::id) > 0;
+    if (is_copied(role) && !is_shared) records.push_back("role " + role.name);
+  }
+  for (const auth::Token& token : own.tokens) {
+    if (has_global_secret(token) && primary_tables.token(token.accessor) == nullptr)
+      records.push_back("token " + token.accessor);
+  }
+  return records;
+}
+
 }  // namespace
+
+Result<> check_first_copy(const View& view, const auth::Tables& own, const auth::Tables& primary_tables,
+                          const wire::TextMap& primary_keys) {
+  // The receipt is written before the first step of a copy, and kPrimaryKey only after the tables.
+  if (view.find(kPrimaryKey) || view.find(kReceiptKey)) return {};
+  const wire::Texts records = own_records(view, own, primary_tables, primary_keys);
+  if (records.empty()) return {};
+  return fail(
+      Code::Refused,
+      fmt::format("the copy would delete {} records of this datacenter, such as the {:.80}. To keep them, restart "
+                  "without --primary-datacenter. To replace them, run `{}` here",
+                  records.size(), records.front(), command_to_accept(primary_keys)));
+}
 
 Result<> check_lineage(const View& view, const wire::TextMap& primary) {
   const store::VersionRef known = view.find(kPrimaryKey);
-  if (!known || known->value.view() == trust_domain_in(primary)) return {};
+  if (!known || known->value.view().empty() || known->value.view() == trust_domain_in(primary)) return {};
   return fail(Code::Refused,
               fmt::format("it has another trust domain than before, so it has lost its data or is another "
                           "cluster: restore it, or make this datacenter the primary one. To replace the "
-                          "copy anyway, run `witan del {}` here",
-                          kPrimaryKey));
+                          "copy anyway, run `{}` here",
+                          command_to_accept(primary)));
 }
 
 auth::Tables shared_tables(const auth::Tables& tables, SharedRoles roles) {
@@ -258,7 +300,9 @@ bool plan_key_step(Draft& draft, const wire::TextMap& primary) {
   const View& view = draft.view();
   size_t records = 0;
   size_t bytes = 0;
-  if (const std::string domain = trust_domain_in(primary); !domain.empty() && !view.find(kPrimaryKey)) {
+  const std::string domain = trust_domain_in(primary);
+  if (const store::VersionRef known = view.find(kPrimaryKey);
+      !known || (known->value.view().empty() && !domain.empty())) {
     draft.put(kPrimaryKey, domain);
     ++records;
   }

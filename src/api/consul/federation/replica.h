@@ -35,12 +35,17 @@ bool plan_hashing_step(const auth::Tables& own, auth::Change& change);
 bool plan_revocation_step(const auth::Tables& own, auth::Change& change);
 
 // Stores the mesh's trust domain, a random name that identifies the primary datacenter from which the data was copied.
-// An operator deletes the key to accept another primary datacenter.
+// Empty: that datacenter has no authority. An operator writes the key to accept the data of a primary datacenter.
 inline constexpr std::string_view kPrimaryKey = "/witan/primary";
 
 // Checks that the primary datacenter still has the trust domain of kPrimaryKey, so that a primary datacenter that has
 // lost its data cannot erase the copy. Error: Refused, with advice for the operator.
 Result<> check_lineage(const View& view, const wire::TextMap& primary);
+
+// Checks that the first copy would delete or replace no policy, role, token or config entry of this datacenter. After
+// the first copy, all such records are copies. Error: Refused, with advice for the operator.
+Result<> check_first_copy(const View& view, const auth::Tables& own, const auth::Tables& primary_tables,
+                          const wire::TextMap& primary_keys);
 
 // True for the roots and the config entries.
 bool is_shared_key(std::string_view key);

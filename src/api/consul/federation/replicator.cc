@@ -189,7 +189,8 @@ void Replicator::confirm_primary(const Error& refusal, Task next) {
   ask_primary("/v1/connect/ca/roots", [this, refusal, next = std::move(next)](Result<Reply> reply) mutable {
     const wire::JsonDocument roots(body_of(std::move(reply)).value_or("{}"));
     const store::VersionRef known = context_.live.view().find(kPrimaryKey);
-    if (!known || known->value.view() != roots.root()["TrustDomain"].text()) return finish(refusal);
+    const std::string domain = roots.root()["TrustDomain"].text();
+    if (!known || domain.empty() || known->value.view() != domain) return finish(refusal);
     next();
   });
 }
@@ -260,7 +261,10 @@ Result<> Replicator::take(Result<Reply> reply) {
   if (in["keys"]) keys_ = std::move(keys);
   tables_version_ = in["tables_version"].text();
   keys_version_ = in["keys_version"].text();
-  return check_lineage(context_.live.view(), keys_);
+  const View& view = context_.live.view();
+  const auth::Tables none;
+  TRY(check_first_copy(view, context_.gate.access().judge().tables(), tables_ ? *tables_ : none, keys_));
+  return check_lineage(view, keys_);
 }
 
 // A failed write must not delay the copy of a revocation. The next round repeats the write.

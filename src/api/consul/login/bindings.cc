@@ -81,8 +81,8 @@ void add_bound(std::vector<T>& list, T item) {
 }
 
 // A role or policy that does not exist gives nothing. Neither does the role root, because Consul lacks that role, so a
-// rule from Consul does not expect the claim "root" to give rights. No policy is excluded: a rule of the type policy
-// can give global-management, also through a claim in its name.
+// rule from Consul does not expect the claim "root" to give rights. A built-in policy must be named by the
+// rule itself, because the holder of a JWT can often choose a claim such as the name of a project.
 Result<> bind_rule(const AclCall& call, const BindingRule& rule, const wire::TextMap& variables, auth::Token& token) {
   if (rule.type == "templated-policy") {
     const std::string variable = TRY(fill_bind_name(rule.variable, variables));
@@ -102,7 +102,9 @@ Result<> bind_rule(const AclCall& call, const BindingRule& rule, const wire::Tex
     if (role != nullptr && role->name != auth::kRoot) add_bound(token.roles, role->name);
   } else if (rule.type == "policy") {
     TRY(check_record_name("Policy", name, kMaxBoundName));
-    if (const auto policy = policy_with_name(call.tables, name)) add_bound(token.links.policies, policy->id);
+    const std::optional<auth::Policy> policy = policy_with_name(call.tables, name);
+    const bool is_built_in = policy && (policy->id == auth::kManagementPolicy || policy->id == auth::kReadOnlyPolicy);
+    if (policy && !(is_built_in && rule.name.contains("${"))) add_bound(token.links.policies, policy->id);
   } else {
     return fail(Code::Invalid, "BindType is service, node, role, policy or templated-policy");
   }

@@ -50,7 +50,7 @@ struct LeaderOfThree : testing::TestMember {
 
 TEST(MemberMonitor, SilentMemberLeavesTheServiceAndItsSessionsStay) {
   LeaderOfThree leader;
-  const std::string session = leader.session(R"({"Node":"n3"})");
+  const std::string session = leader.session(R"({"Node":"n3","TTL":"24h"})");
   leader.hear_n3(false);
   leader.loop.run_for(seconds(7));
   EXPECT_FALSE(leader.n3_has_failed());
@@ -132,7 +132,7 @@ TEST(Departures, RemovedServerLosesItsServicesAndSessionsOnlyUnderConsulAgent) {
   for (const bool own_node : {true, false}) {
     LeaderOfThree leader(own_node);
     leader.put("/witan/services/web/n3/web", "{}");
-    const std::string session = leader.session(R"({"Node":"n3"})");
+    const std::string session = leader.session(R"({"Node":"n3","TTL":"24h"})");
     leader.remove_n3();
     leader.loop.run_for(seconds(2));
     EXPECT_EQ(leader.has_node("n3"), !own_node);
@@ -145,7 +145,7 @@ TEST(Departures, RemovedServerLosesItsServicesAndSessionsOnlyUnderConsulAgent) {
 
 TEST(Departures, NextLeaderEndsTheSessionsOfARemovedServer) {
   LeaderOfThree member;
-  const std::string session = member.session(R"({"Node":"n3"})");
+  const std::string session = member.session(R"({"Node":"n3","TTL":"24h"})");
   member.set_leading(false);
   member.remove_n3();
   member.loop.run_for(seconds(5));

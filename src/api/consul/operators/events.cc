@@ -14,6 +14,7 @@
 
 #include "api/consul/operators/endpoints.h"
 #include "foundation/base/json.h"
+#include "foundation/wire/lossy_json.h"
 
 namespace witan::api::consul {
 namespace {
@@ -54,7 +55,8 @@ std::string encode_event(const UserEvent& event, std::string_view recipients) {
 
 std::optional<UserEvent> decode_event(const View::Keys::Item& item) {
   const std::string_view value = item.second->value;
-  const wire::JsonDocument document(value.substr(0, std::min(value.find('\n'), 8 * kMaxEventBytes)));
+  const wire::JsonDocument document(
+      wire::with_valid_characters(value.substr(0, std::min(value.find('\n'), 8 * kMaxEventBytes))));
   const wire::Json in = document.root();
   UserEvent event{in["name"].text(), in["payload"].text(), in["node"].text(), in["service"].text(), in["tag"].text()};
   event.revision = item.second->mod_revision.value;

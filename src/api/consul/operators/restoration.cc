@@ -9,6 +9,7 @@
 #include "api/consul/federation/receipt.h"
 #include "api/consul/members/failure.h"
 #include "foundation/base/check.h"
+#include "foundation/wire/lossy_json.h"
 
 namespace witan::api::consul {
 namespace {
@@ -29,7 +30,7 @@ constexpr Duration kLeastRestoreDelay = seconds(15);
 // True if a client agent or a configuration file has registered the catalog record `value`.
 bool is_from_agent_or_file(std::string_view value) {
   if (value.empty() || value.size() > registry::kMaxValue) return false;
-  const std::string origin = wire::JsonDocument(value).root()["origin"].text();
+  const std::string origin = wire::JsonDocument(wire::with_valid_characters(value)).root()["origin"].text();
   return origin == registry::kOriginAgent || origin.starts_with(registry::kOriginFile);
 }
 

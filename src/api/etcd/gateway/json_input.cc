@@ -25,14 +25,17 @@ void JsonInput::scan(char c) {
 }
 
 Result<std::optional<std::string_view>> JsonInput::next() {
-  constexpr std::string_view kBetweenObjects = " \t\r\n\xef\xbb\xbf";  // with the bytes of a byte order mark
+  constexpr std::string_view kBetweenObjects = " \t\r\n";
   while (scanned_ < bytes_.size()) {
     const char c = bytes_[scanned_++];
     if (depth_ == 0 && kBetweenObjects.contains(c)) {
       begin_ = scanned_;
       continue;
     }
-    if (depth_ == 0 && c != '{') return fail(Code::Invalid, R"(expected a JSON object, such as {"key":"Zm9v"})");
+    if (depth_ == 0 && c != '{') {
+      return fail(Code::Invalid,
+                  R"(expected a JSON object, such as {"key":"Zm9v"}, in UTF-8 without a byte order mark)");
+    }
     // Protobuf also accepts strings in single quotes, whose brackets would be counted wrongly here.
     if (c == '\'' && !in_string_) return fail(Code::Invalid, "strings of JSON need double quotes");
     scan(c);

@@ -75,7 +75,7 @@ TEST(GatewayRoutes, EveryMethodOfEtcdHasARouteAndEveryRouteAMethod) {
 
 TEST(GatewayInput, ObjectsAreFoundInPiecesOfAnySize) {
   for (const size_t piece : {1, 2, 7, 100}) {
-    EXPECT_THAT(objects_of("\xef\xbb\xbf{}\r\n {\"a\":[{\"}\":\"\\\"]'\\\\\"}]}{", piece),
+    EXPECT_THAT(objects_of("{}\r\n {\"a\":[{\"}\":\"\\\"]'\\\\\"}]}{", piece),
                 ElementsAre("{}", R"({"a":[{"}":"\"]'\\"}]})"));
   }
 }

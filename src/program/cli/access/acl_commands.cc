@@ -9,7 +9,7 @@
 #include <absl/strings/str_join.h>
 #include <absl/strings/str_split.h>
 #include <fmt/format.h>
-#include "foundation/os/input_file.h"
+#include "foundation/base/utf8.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/terminal.h"
 
@@ -126,7 +126,7 @@ Result<std::string> acl_link_json(AclKind target, std::string_view flag, const s
 }
 
 Result<std::string> json_in_text(std::string_view text) {
-  const wire::JsonDocument document(TRY(os::normalize_text(text)));
+  const wire::JsonDocument document(text);
   TRY(document.check());
   return document.root().encoded();
 }
@@ -173,8 +173,9 @@ Result<size_t> add_acl_links(AclBody& body, const wire::Json& old, bool keep_old
     }
     const bool keep = keep_old || flags.is_on(list.merge_flag) || (links.empty() && list.field == "TemplatedPolicies");
     if (!keep && links.empty() && !flags.is_on("no-merge") && !old[list.field].items().empty()) {
-      print_error(fmt::format("witan: warning: the update removes these {}, which -{} would keep: {}", list.field,
-                              list.merge_flag, old[list.field].encoded()));
+      return fail(Code::Invalid,
+                  fmt::format("the update would remove these {}: {}. Add -{} to keep them, or -no-merge to remove them",
+                              list.field, old[list.field].encoded(), list.merge_flag));
     }
     for (const wire::Json& link : keep ? old[list.field].items() : std::vector<wire::Json>()) {
       if (!services.contains(link["ServiceName"].text())) links.push_back(link.encoded());
@@ -206,7 +207,12 @@ Result<> add_acl_fields(AclBody& body, const GoFlags& flags) {
     if (flags.all(flag).empty()) continue;
     std::string value = flags.text(flag);
     if ((flag == "rules" || flag == "config") && (value == "-" || value.starts_with('@'))) {
-      value = TRY(read_input(value == "-" ? value : value.substr(1), kMaxAclInputMiB));
+      value = TRY(read_text_input(value == "-" ? value : value.substr(1), kMaxAclInputMiB));
+      // An empty file is usually a failed download, and would remove the denials of a policy.
+      if (absl::StripAsciiWhitespace(value).empty())
+        return fail(Code::Invalid, fmt::format("the input of -{} is empty", flag));
+    } else if (!is_utf8(value)) {
+      return fail(Code::Invalid, fmt::format("-{} is not valid UTF-8", flag));
     }
     body[std::string(field)] =
         flag == "config" ? TRY(in_context("Error loading -config", json_in_text(value))) : acl_json_of(value);
@@ -251,7 +257,7 @@ Result<int> acl_update(AclKind kind, const ConsulClient& client, const GoFlags& 
   const std::string id = TRY(find_acl_id(kind, client, flags));
   const std::string path = names.noun + '/' + id;
   const wire::JsonDocument old(TRY(in_context("Error when retrieving current " + names.noun, get_acl(client, path))));
-  const bool merge = !flags.is_on("no-merge");
+  const bool merge = kind == AclKind::Token || !flags.is_on("no-merge");  // a token keeps its other fields
   AclBody body;
   for (const auto& [field, value] : old.root().fields()) {
     const bool is_link = std::ranges::find(kAclLinkLists, field, &AclLinkList::field) != std::end(kAclLinkLists);
@@ -285,7 +291,7 @@ Result<int> consul_acl_bootstrap(const ConsulClient& client, const GoFlags& flag
   TRY(check_acl_format(flags));
   AclBody body;
   if (!flags.arguments.empty()) {
-    const std::string secret = TRY(read_input(flags.arguments[0], kMaxAclInputMiB));
+    const std::string secret = TRY(read_text_input(flags.arguments[0], kMaxAclInputMiB));
     body["BootstrapSecret"] = acl_json_of(std::string(absl::StripAsciiWhitespace(secret)));
   }
   const std::string token = TRY(in_context("Failed ACL bootstrapping", put_acl(client, "acl/bootstrap", body)));
@@ -314,7 +320,7 @@ Result<int> consul_set_agent_token(const ConsulClient& client, const GoFlags& fl
   const auto* const found = std::ranges::find(kTypes, type, [](const auto& row) { return row.first; });
   if (found == std::end(kTypes)) return fail(Code::Invalid, "Unknown token type");
   std::string token = flags.arguments[1];
-  if (token == "-" || token.starts_with('@')) token = TRY(read_input(token == "-" ? token : token.substr(1), 1));
+  if (token == "-" || token.starts_with('@')) token = TRY(read_text_input(token == "-" ? token : token.substr(1), 1));
   absl::StripAsciiWhitespace(&token);
   const AclBody body = {{"Token", acl_json_of(token)}};
   TRY(in_context(fmt::format("Failed to set ACL token \"{}\"", type),

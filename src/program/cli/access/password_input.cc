@@ -40,8 +40,8 @@ Result<std::string> password_of_terminal(PasswordUse use) {
 
 Result<std::string> password_of_file(const std::string& file) {
   Result<std::string> text = file.empty() ? os::read_to_end(STDIN_FILENO, 1) : os::read_whole_file(file, 1);
-  if (!text) return fail(Code::Io, (file.empty() ? "standard input" : file) + ": " + text.error().message);
-  if (text->starts_with("\xef\xbb\xbf")) text->erase(0, 3);  // the byte order mark of UTF-8
+  if (text) text = normalize_text(*text);
+  if (!text) return fail(text.error().code, (file.empty() ? "standard input" : file) + ": " + text.error().message);
   text->resize(os::without_last_line_ends(*text).size());
   if (text->contains('\n')) return fail(Code::Invalid, "the password must be a single line");
   return text;

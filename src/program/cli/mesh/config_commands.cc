@@ -1,7 +1,6 @@
 // `consul config` and `consul connect ca`
 #include <fmt/format.h>
 
-#include "foundation/os/input_file.h"
 #include "foundation/wire/json.h"
 #include "program/cli/mesh/actions.h"
 #include "program/cli/terminal.h"
@@ -80,8 +79,7 @@ Result<int> consul_ca_get_config(const ConsulClient& client, const GoFlags& /*fl
 
 Result<int> consul_ca_set_config(const ConsulClient& client, const GoFlags& flags) {
   const std::string path = TRY(required_flag(flags, "config-file"));
-  const std::string bytes = TRY(read_input(path, 1));
-  const wire::JsonDocument file(TRY(os::normalize_text(bytes)));
+  const wire::JsonDocument file(TRY(read_text_input(path, 1)));
   wire::JsonWriter out;
   out.open('{');
   for (const auto& [name, value] : file.root().fields()) out.key(name).raw(value.encoded());

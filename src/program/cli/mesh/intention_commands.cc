@@ -38,7 +38,7 @@ Result<std::string> intention_of_flags(const GoFlags& flags) {
     return fail(Code::Invalid, "Only one of -allow or -deny may be specified.");
   TRY(check_pair(flags));
   if (flags.text("allow") == "false" && !flags.is_on("deny")) {
-    print_error("witan: warning: -allow=false has no effect, as in Consul: only -deny denies the connections");
+    return fail(Code::Invalid, "-allow=false would allow the connections, as in Consul: use -deny");
   }
   wire::TextMap meta;
   for (const std::string& pair : flags.all("meta")) {

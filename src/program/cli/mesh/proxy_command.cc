@@ -54,6 +54,7 @@ Result<proxy::Options> proxy_options(const ConsulClient& client, const GoFlags& 
   std::ranges::rotate(options.servers,
                       options.servers.begin() + static_cast<ptrdiff_t>(client.first % client.servers.size()));
   if (client.renewal) options.token_after = std::bind_front(&http::TokenRenewal::token_after, client.renewal);
+  options.machine = client.machine;
   options.keeps_trying = flags.is_on("keep-trying");
   if (!flags.text("service").empty()) {
     if (!flags.text("sidecar-for").empty() || !flags.text("proxy-id").empty()) {
