@@ -2,9 +2,11 @@
 
 import json
 import random
-import re
 import shutil
 import signal
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from kazoo.security import CREATOR_ALL_ACL
@@ -15,6 +17,7 @@ from clients import mesh
 from clients.mesh import run
 from consul_server import call
 from earlier import releases
+from scenes import access
 from waiting import eventually, wait_for
 
 CHECKPOINT = b"/witan/mirrors/%2fa%2f*/checkpoint"
@@ -32,6 +35,10 @@ class Pair(mesh.Scene):
 
     def verify(self, *flags, code=0):
         return mesh.json_lines(run(*self.words, "--verify", "--json", *flags, code=code))[0]
+
+    def conflicts(self, *flags, code=3):
+        rows = mesh.json_lines(run(*self.words, "--conflicts", "--json", *flags, code=code))
+        return [(row["state"], row["kind"], row["key"], row["value"]) for row in rows]
 
     def is_equal(self):
         return pairs_of(self.source) == pairs_of(self.copy)
@@ -255,6 +262,7 @@ def fast_etcd_pair(make_cluster, tmp_path):
 @pytest.mark.parametrize("count", [1500, pytest.param(25_000, marks=[pytest.mark.accept, pytest.mark.etcd])])
 def test_once_ends_only_with_the_whole_history_of_an_old_etcd(fast_etcd_pair, count):
     pair = fast_etcd_pair
+    pair.source.put(b"/a/0")
     run(*pair.words, "--once")
     write_revisions(pair.source, count)
     pair.source.put(b"/b")  # no event proves the last revision
@@ -266,6 +274,7 @@ def test_once_ends_only_with_the_whole_history_of_an_old_etcd(fast_etcd_pair, co
 @pytest.mark.etcd
 def test_running_mirror_copies_a_long_history_of_an_old_etcd(fast_etcd_pair):
     pair = fast_etcd_pair
+    pair.source.put(b"/a/0")
     run(*pair.words, "--once")
     write_revisions(pair.source, 70_000)
     pair.mirror().says("continuing")
@@ -357,7 +366,7 @@ def test_steps_of_the_manual_fail_over_and_back_twice(make_recommended):
     for turn in ("first", "second"):
         mesh.start_from_page(host, "mirror.md", "the usual mirror")
         put(a, "x", turn)
-        holder = a.operator.kazoo()
+        holder = a.operator.kazoo(timeout=4)
         holder.create("/config/lock", ephemeral=True)
         eventually(lambda: keys(b) == keys(a))
         assert "close a loop" in step("copy back", 1)
@@ -365,7 +374,7 @@ def test_steps_of_the_manual_fail_over_and_back_twice(make_recommended):
         for key in ("x", "stranded"):
             put(a, key, "never copied")
         a.network.cut(a.members[0])
-        assert "fencing tokens" in step("fail over")
+        assert "have lost their locks" in step("fail over")
         assert "/config/lock" not in keys(b)
         put(b, "x", "after the failover")
         a.network.heal(a.members[0])
@@ -375,6 +384,8 @@ def test_steps_of_the_manual_fail_over_and_back_twice(make_recommended):
         assert "swap the source and the destination" in step("copy forward", 1)
         assert "extra      /config/stranded" in step("compare", 3)
         step("copy back")
+        assert "/config/stranded\tnever copied" in step("list the conflicts", 3)
+        step("drop the conflicts")
         put(b, "y", turn)
         assert "was not promoted" in step("copy forward", 1)
         step("switch back")
@@ -412,7 +423,9 @@ def test_mirror_stops_at_a_change_that_an_acl_hides(make_recommended):
     assert mirror.process.wait(30) == 1 and "a znode's ACL" in mirror.log()
     assert "a znode's ACL" in mirror.run(command, code=1)
     assert "/shop/later" not in b.witan("get", "--prefix", "/shop/")
-    a.operator.run(command + " --once")
+    assert '"/shop/limit" has an ACL' in a.operator.run(command + " --once", code=3)
+    assert b.witan("get", "/shop/limit") == "old"
+    a.operator.run(command + " --once --drop-acls")
     assert (b.witan("get", "/shop/limit"), b.witan("get", "/shop/later")) == ("new", "open")
 
 
@@ -442,6 +455,7 @@ def test_copy_is_promoted_at_a_full_quota(make_cluster, tmp_path):
 
 
 def test_demotion_from_a_copy_that_was_never_promoted_keeps_the_newer_writes(pair):
+    pair.source.put(b"/a/1")
     run(*pair.words, "--once")
     pair.source.put(b"/a/newer", b"1")
     back = ("mirror", "/a/", "--endpoints", pair.servers[1].endpoint, "--to", pair.servers[0].endpoint)
@@ -454,26 +468,138 @@ def test_promotion_of_a_former_prefix_names_the_mirror_that_wrote_later(pair):
     pair.source.put(b"/a/x/1")
     run(*narrow, "--once")
     pair.source.put(b"/a/x/leader", lease=pair.source.call("LeaseGrant", TTL=600).ID)
-    run(*pair.words, "--once", "--overwrite")
+    assert "have a lease in the source" in run(*pair.words, "--once", "--overwrite")
     for _ in range(2):
         assert 'a mirror of "/a/" may have written here later' in run(*narrow, "--promote", code=3)
-    run(*pair.words, "--promote")
+    run(*pair.words, "--promote", "--no-wait")
     assert pairs_of(pair.copy) == [(b"/a/x/1", b"")]
 
 
-def test_demotion_names_the_revision_with_the_writes_that_it_replaces(pair):
+def test_demotion_sets_aside_exactly_the_writes_that_the_source_never_copied(pair):
     back = ("mirror", "/a/", "--endpoints", pair.servers[1].endpoint, "--to", pair.servers[0].endpoint)
     pair.source.put(b"/a/1")
-    for words, flag in ((pair.words, "--once"), (pair.words, "--promote"), (back, "--demote")):
-        assert "never copied" not in run(*words, flag)
-    pair.copy.put(b"/a/late", b"1")
+    run(*pair.words, "--once")
+    run(*pair.words, "--promote")
+    put_all(pair.copy, [(b"/a/1", b"copied"), (b"/a/2", b"copied")])
+    assert "--conflicts" not in run(*back, "--demote")
+    put_all(pair.copy, [(b"/a/1", b"late"), (b"/a/new", b"late")])
+    pair.copy.put(b"/a/lock", b"holder", lease=pair.copy.call("LeaseGrant", TTL=600).ID)
     run(*back, "--promote")
-    revision = re.search(r'never copied, such as "/a/late".* revision (\d+)', run(*pair.words, "--demote"))[1]
-    run("undo", "/a/", "--to", revision, "--yes", "--endpoints", pair.servers[1].endpoint)
-    assert pair.copy.value(b"/a/late") == b"1"
+    pair.source.put(b"/a/2", b"newer")
+    assert mesh.json_lines(run(*pair.words, "--demote", "--json"))[0]["conflicts"] == 3
+    assert pair.is_equal()
+    assert "no copy of this prefix of this source" in run(
+        "mirror", "/b/", *pair.words[2:], "--to-prefix=/a/", "--conflicts", "--apply", code=1)
+    assert pair.conflicts("--apply") == [("applied", "written", "/a/1", "late"),
+                                         ("set aside", "leased", "/a/lock", "holder"),
+                                         ("applied", "written", "/a/new", "late")]
+    assert pairs_of(pair.source) == [(b"/a/1", b"late"), (b"/a/2", b"newer"), (b"/a/new", b"late")]
+    run(*pair.words, "--promote")
+    assert len(pair.conflicts("--apply", "--only=/a/lock", code=0)) == 1
+    assert (pair.copy.value(b"/a/lock"), pair.source.value(b"/a/lock")) == (b"holder", None)
+    assert "no such value" in run(*pair.words, "--conflicts", "--drop", code=1)
+
+
+def test_write_to_a_copy_is_set_aside_and_reported_until_an_operator_resolves_it(make_recommended):
+    a, b = make_recommended(name="a"), make_recommended(name="b")
+    rights = ("--write", "/config/", "--write", "/witan/mirrors/")
+    mirror, destination = a.grant("mirror-a", *rights), b.grant("mirror-b", *rights)
+    command = f"witan mirror /config/ --to-context {destination.context}"
+    a.operator.witan("put", "/config/x", "1")
+    mirror.start(command)
+    mirror.logs("following")
+    b.operator.witan("put", "/config/x", "in the copy")
+    a.operator.witan("put", "/config/x", "2")
+    eventually(lambda: b.operator.witan("get", "/config/x") == "2")
+    mirror.logs("set aside")
+    assert "mirror_conflicts" in b.operator.witan("status", "--json", code=None)
+    assert "/config/x\tin the copy" in mirror.run(command + " --conflicts", code=3)
+    mirror.run(command + " --conflicts --apply")
+    eventually(lambda: b.operator.witan("get", "/config/x") == "in the copy")
+    assert "mirror_conflicts" not in b.operator.witan("status", "--json", code=None)
+
+
+def test_promotion_raises_the_revision_above_the_source_and_ends_no_watch(make_recommended):
+    b, a = make_recommended(name="b"), make_recommended(name="a")
+    destination = b.grant("mirror", "--write=/app/", "--write=/witan/mirrors/")
+    application = b.grant("app", "--write=/app/")
+    command = f"witan mirror /app/ --to-context {destination.context}"
+    source, copy = a.operator.etcd(), b.operator.etcd()
+    source.put(b"/app/lock", lease=source.call("LeaseGrant", TTL=3).ID)
+    source.put(b"/app/key")
+    a.operator.run(command + " --once")
+    for _ in range(40):
+        last_token = source.put(b"/other").header.revision
+
+    def raise_revision(caller, key):
+        request = b"\n%c%s" % (len(key), key)
+        return access.outcome(lambda: caller.etcd().channel.unary_unary("/witan.Mirrors/Promote")(request, timeout=30))
+
+    checkpoint = b"/witan/mirrors/%2fapp%2f*/checkpoint"
+    copy.put(b"/app/fake", b'{"promoted":true}')
+    assert "not the checkpoint" in raise_revision(application, b"/app/fake")[1]
+    assert "not the checkpoint" in raise_revision(destination, checkpoint)[1]
+
+    znodes, states, changed = b.operator.kazoo(), [], threading.Event()
+    znodes.add_listener(states.append)
+    znodes.exists("/consul/late", watch=lambda event: event.type == "CREATED" and changed.set())
+    index = b.operator.consul("GET", "/v1/kv/late").headers["X-Consul-Index"]
+    with copy.watch() as watch, ThreadPoolExecutor() as pool:
+        watch.create(b"/consul/late")
+        assert watch.receive().created
+        query = pool.submit(b.operator.consul, "GET", f"/v1/kv/late?index={index}&wait=25s")
+        began = time.monotonic()
+        a.operator.run(command + " --promote")
+        assert time.monotonic() - began >= 3, "a client of the source may hold its lock for this long"
+        assert copy.put(b"/consul/late", b"1").header.revision > last_token
+        assert (watch.events(1)[0].kv.value, changed.wait(30), query.result().status) == (b"1", True, 200)
+    assert states == []
+    assert raise_revision(application, checkpoint) == access.DENIED
+
+
+def test_promotion_on_etcd_says_that_fencing_tokens_may_fall(make_cluster, tmp_path):
+    with Pair(tmp_path, make_cluster(1, "witan")[0], make_cluster(1, "etcd")[0]) as pair:
+        pair.source.put(b"/a/1")
+        run(*pair.words, "--once")
+        pair.copy.put(b"/a/1", b"in the copy")
+        pair.source.put(b"/a/1", b"2")
+        run(*pair.words, "--once")
+        assert pair.conflicts() == [("set aside", "written", "/a/1", "in the copy")]
+        assert "cannot raise its revision" in run(*pair.words, "--promote", code=3)
+        assert "was promoted" in run(*pair.words, "--once", code=1)
+
+
+def test_promotion_fails_if_the_source_is_ahead_of_the_clock(pair):
+    pair.copy.put(CHECKPOINT, b'{"version":1,"cluster":1,"prefix":"/a/","revision":%d,"knows_leases":true}' % 2**52)
+    assert "ahead of the destination's clock" in run(*pair.words, "--promote", code=3)
+
+
+def test_once_refuses_a_prefix_without_keys_unless_it_was_copied_before(pair):
+    pair.copy.put(b"/a/own")
+    for flags in ([], [], ["--overwrite"]):
+        assert "no key with the prefix" in run(*pair.words, "--once", *flags, code=1)
+    pair.source.put(b"/a/1")
+    run(*pair.words, "--once", "--overwrite")
+    pair.source.delete(b"/a/1")
+    for _ in range(2):
+        run(*pair.words, "--once")
+    assert pairs_of(pair.copy) == []
+
+
+@pytest.mark.parametrize("limit", ["--keys=200", "--bytes=3000"])
+def test_overwrite_that_exceeds_a_quota_changes_nothing(pair, limit):
+    for first in (100, 200, 300):
+        put_all(pair.source, [(b"/a/%d" % number, b"value") for number in range(first, first + 100)])
+    pair.copy.put(b"/a/0")
+    run("quota", "set", "/a/", limit, "--endpoints", pair.servers[1].endpoint)
+    assert 'the quota of "/a/" has room for' in run(*pair.words, "--overwrite", "--once", code=1)
+    assert pairs_of(pair.copy) == [(b"/a/0", b"")]
+    run("quota", "set", "/a/", "--keys=300", "--bytes=3300", "--endpoints", pair.servers[1].endpoint)
+    run(*pair.words, "--overwrite", "--once")
 
 
 def test_second_failover_in_the_middle_of_a_failback_keeps_its_writes(pair):
+    pair.source.put(b"/a/1")
     back = ("mirror", "/a/", "--endpoints", pair.servers[1].endpoint, "--to", pair.servers[0].endpoint)
     for words, flag in ((pair.words, "--once"), (pair.words, "--promote"), (back, "--demote"), (back, "--promote"),
                         (pair.words, "--promote")):
@@ -491,7 +617,7 @@ def test_second_failback_without_a_promotion_reports_the_extra_key(pair):
     run(*pair.words, "--once", "--overwrite")
     pair.source.put(b"/a/stranded")
     pair.copy.put(b"/a/2")
-    assert 'another client has written "/a/stranded"' in run(*back, "--once", code=1)
+    assert 'other clients to the copy, such as "/a/stranded"' in run(*back, "--once", code=1)
     assert "1 extra" in run(*back, "--once", code=1)
     assert "--ttl has no effect" in run(*back, "--verify", "--ttl=5s", code=3)
     run(*back, "--verify", "--repair")
@@ -506,7 +632,8 @@ def test_overwrite_that_cannot_fit_deletes_nothing(make_cluster, tmp_path, kind)
         pair.copy.put(b"/a/1")
         assert '"/a/large"' in run(*pair.words, "--overwrite", "--once", code=1)
         assert pairs_of(pair.copy) == [(b"/a/1", b"")]
-        assert mesh.json_lines(run(*pair.words, "--promote", "--json", code=3)) == [{"revision": 0, "whole": False}]
+        (promoted,) = mesh.json_lines(run(*pair.words, "--promote", "--json", code=3))
+        assert (promoted["revision"], promoted["whole"]) == (0, False)
         pair.source.put(b"/a/large", b"x" * 19_000)
         assert "was promoted" in run(*pair.words, "--overwrite", "--once", code=1)
         run(*pair.words, "--demote", "--overwrite")

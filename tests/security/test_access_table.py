@@ -126,6 +126,8 @@ ETCD = {
     "/witan.History/Undo": (USERS, call_trial, "is compacted"),
     "/witan.Archive/Read": (ROOT, call_trial, None),
     "/witan.Archive/Note": (ROOT, call_trial, None),
+    "/witan.Mirrors/FindAcl": (USERS, call_trial, None),
+    "/witan.Mirrors/Promote": (USERS, call_trial, "not the checkpoint"),
     "Lock": unary(RIGHT, lambda t: {"name": t.key + b"-lock", "lease": t.empty_lease}),
     "Unlock": unary(RIGHT, lambda t: {"key": t.leader.key}),
     "Campaign": unary(RIGHT, lambda t: {"name": t.key + b"-election", "lease": t.empty_lease}),

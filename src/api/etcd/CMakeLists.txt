@@ -6,7 +6,7 @@ witan_module(
           election.cc encode.cc errors.cc event.cc header.cc health.cc
           http.cc kv.cc large_reads.cc lease.cc lock.cc long_answer.cc lower.cc maintenance.cc member_urls.cc
           methods.cc page_calls.cc queue_call.cc reads_many.cc request.cc server.cc service.cc snapshot.cc
-          snapshot_padding.cc
+          snapshot_padding.cc mirrors.cc
           access_trial.cc audit_target.cc reserve.cc watch.cc quotas.cc keep_alive.cc large_requests.cc archive.cc
           history.cc access_explain.cc access_issue.cc
   HEADERS audit_target.h auth_calls.h call.h callers.h connection.h counts.h delete_guard.h token_of_grant.h

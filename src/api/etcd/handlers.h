@@ -82,6 +82,10 @@ void history_undo(Service& service, CallKey call, std::string_view message);
 void archive_read(Service& service, CallKey call, std::string_view message);
 void archive_note(Service& service, CallKey call, std::string_view message);
 
+// mirrors.cc
+void mirrors_find_acl(Service& service, CallKey call, std::string_view message);
+void mirrors_promote(Service& service, CallKey call, std::string_view message);
+
 // quotas.cc
 void quotas_set(Service& service, CallKey call, std::string_view message);
 void quotas_list(Service& service, CallKey call, std::string_view message);

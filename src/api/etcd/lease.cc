@@ -4,6 +4,7 @@
 
 #include "api/etcd/handlers.h"
 #include "api/etcd/reserve.h"
+#include "foundation/base/coding.h"
 #include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
@@ -68,7 +69,11 @@ void lease_time_to_live(Service& service, CallKey call, std::string_view message
                                 response.set_ttl(answer->found ? answer->remaining_ms / kMillis : -1);
                                 if (answer->found) response.set_grantedttl(answer->granted_ms / kMillis);
                                 for (const Blob& key : answer->keys) response.add_keys(key.data(), key.size());
-                                service.reply(call, response);
+                                if (answer->found || answer->granted_ms == 0) return service.reply(call, response);
+                                // An extension for mirrors: the timeout of a ZooKeeper session, in seconds.
+                                std::string extended = response.SerializeAsString();
+                                FieldWriter(extended).sint(1000, (answer->granted_ms + kMillis - 1) / kMillis);
+                                service.transport().reply(call, extended);
                               });
 }
 

@@ -83,6 +83,8 @@ constexpr auto kMethods = [] {
       audited(unary("/witan.History/Undo", Gate::User, history_undo)),
       unary("/witan.Archive/Read", Gate::Backup, archive_read),
       audited(unary("/witan.Archive/Note", Gate::Backup, archive_note)),
+      unary("/witan.Mirrors/FindAcl", Gate::User, mirrors_find_acl),
+      audited(unary("/witan.Mirrors/Promote", Gate::User, mirrors_promote)),
       audited(waiting("/v3lockpb.Lock/Lock", Gate::Judged, lock_lock)),
       audited(unary("/v3lockpb.Lock/Unlock", Gate::Judged, lock_unlock)),
       audited(waiting("/v3electionpb.Election/Campaign", Gate::Judged, election_campaign)),

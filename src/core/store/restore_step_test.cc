@@ -106,6 +106,38 @@ TEST(RestoreStep, RaiseKeepsTheHistoryAndTheSnapshotsInProgress) {
   EXPECT_EQ(t.reloaded()->usage().keys, 2u);
 }
 
+TEST(RestoreStep, PromoteRaisesTheRevisionOnlyToTheClockAndKeepsTheHistory) {
+  Saved t(kFeatureOfPromotions);
+  const RestoreStep promote{.kind = Kind::Promote, .key = "checkpoint"};
+  const int64_t raised = t.must(promote);
+  EXPECT_EQ(raised, kNowMs * kRevisionsPerMs);
+  t.put("b");
+  EXPECT_EQ(t.must(promote), raised + 1);
+  EXPECT_EQ(t.watch(2), fmt::format("2:+a 3:~a(1) {}:+b", raised + 1));
+  EXPECT_FALSE(t.reloaded()->restore().skipped.contains(Revision(4)));
+}
+
+TEST(RestoreStep, PromoteNeedsOnlyTheRightToWriteItsKey) {
+  Saved t(kFeatureOfPromotions);
+  auth::Change change = auth::Change::of(*t.store.access());
+  change.put.settings.enabled = true;
+  change.put.users.push_back({.name = "mirror", .roles = {"mirror"}, .created = change.next_revision()});
+  change.put.roles.push_back(
+      {.name = "mirror", .grants = {{.begin = "c", .end = "d", .type = auth::Grant::Type::Write}}});
+  const Blob tables = auth::encode(change);
+  t.must(AccessChange{tables});
+  const auto refusal = [&t](const RestoreStep& step) {
+    const Header header{.origin = {.member = MemberId(1)}, .stamp = {kNowMs}, .principals = {"user:0:mirror"}};
+    const Blob bytes = encode(Command{header, step});
+    return t.store.apply(t.store.applied_index() + 1, decode(bytes).value(), true).reply.failure.reason;
+  };
+  EXPECT_EQ(refusal({.kind = Kind::Promote, .key = "other"}), Reason::PermissionDenied);
+  EXPECT_EQ(refusal({.kind = Kind::Raise, .above = Revision(50), .key = "checkpoint"}), Reason::PermissionDenied);
+  EXPECT_EQ(t.store.revision(), Revision(3));
+  EXPECT_EQ(refusal({.kind = Kind::Promote, .key = "checkpoint"}), Reason::None);
+  EXPECT_GE(t.store.revision(), kFirstClockRevision);
+}
+
 TEST(RestoreStep, HoldRefusesWritesUntilTheLastLeaseHasEnded) {
   Saved t(kFeatureOfConsul);
   t.must(SettingsChange{.lease_keys_at_once = 2});

@@ -19,6 +19,10 @@ inline constexpr std::string_view kReportOfWork = "working";
 inline constexpr std::string_view kReportOfWarning = "failing";
 // In the folder of a copy that was promoted, and so needs no mirror.
 inline constexpr std::string_view kPromotedKey = "election/promoted";
+// In the folder of a copy (docs/internals/formats/mirror.md).
+inline constexpr std::string_view kCheckpointKey = "checkpoint";
+// The prefix of the values that mirrors have set aside. It sorts before all folders, because no encoded name has a '!'.
+inline constexpr std::string_view kMirrorConflicts = "/witan/mirrors/!conflicts/";
 
 // Precedes the names of lasting warnings in the output of an agent's or a proxy's check.
 inline constexpr std::string_view kWarningsInOutput = "Lasting warnings: ";

@@ -10,9 +10,9 @@
 namespace witan::mirror {
 namespace {
 
-// The size of the struct is above that of the framing in a request.
+// The size of the struct is above that of the framing in a request. The condition of a change repeats its key.
 size_t size_of(const Change& change) {
-  return sizeof change + change.key.size() + (change.value ? change.value->size() : 0);
+  return sizeof change + 2 * change.key.size() + (change.value ? change.value->size() : 0);
 }
 
 }  // namespace
@@ -43,15 +43,20 @@ void Changes::add(Change change) {
   queue_.push_back(std::move(change));
 }
 
+void Changes::release(size_t count) {
+  CHECK(count >= released_ && count <= queue_.size());
+  released_ = count;
+}
+
 void Changes::clear() {
   queue_.clear();
-  bytes_ = 0;
+  released_ = bytes_ = 0;
 }
 
 size_t Changes::count_fitting(size_t first, Size size) const {
   std::set<std::string_view> keys;
   size_t bytes = 0;
-  for (size_t i = first; i < queue_.size(); ++i) {
+  for (size_t i = first; i < released_; ++i) {
     const Change& change = queue_[i];
     bytes += size_of(change);
     const bool fits = keys.size() < size.changes && bytes <= size.bytes && !keys.contains(change.key);
@@ -68,7 +73,7 @@ bool Changes::ends_revision(size_t count) const {
 }
 
 Portion Changes::next_portion(size_t first, size_t wanted_bytes) const {
-  if (first == queue_.size()) return {};
+  if (first == released_) return {};
   // As many whole revisions as the usual size allows.
   const size_t usual = count_fitting(first, {usual_.changes, std::min(usual_.bytes, wanted_bytes)});
   size_t count = usual;
@@ -92,8 +97,8 @@ std::vector<client::RequestOp> Changes::operations(const Portion& portion, clien
   for (size_t i = 0; i < portion.changes; ++i) {
     const Change& change = queue_[portion.first + i];
     if (change.value) {
-      operations.push_back(
-          {client::PutRequest{.key = change.key, .value = *change.value, .lease = change.is_leased ? lease : 0}});
+      operations.push_back({client::PutRequest{
+          .key = change.key, .value = *change.value, .lease = change.source_lease != 0 ? lease : 0}});
     } else {
       operations.push_back({client::DeleteRangeRequest{.key = change.key}});
     }
@@ -102,7 +107,8 @@ std::vector<client::RequestOp> Changes::operations(const Portion& portion, clien
 }
 
 void Changes::remove(const Portion& portion) {
-  CHECK(portion.changes <= queue_.size());
+  CHECK(portion.changes <= released_);
+  released_ -= portion.changes;
   queue_.erase(queue_.begin(), queue_.begin() + static_cast<std::ptrdiff_t>(portion.changes));
   bytes_ -= portion.bytes;
 }

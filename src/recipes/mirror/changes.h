@@ -33,7 +33,7 @@ struct Change {
   std::string key;                   // in the destination
   std::optional<std::string> value;  // none: the key is deleted
   client::Revision revision = 0;     // in the source; 0: found by a comparison
-  bool is_leased = false;            // in the source
+  client::LeaseId source_lease = 0;
 };
 
 // Adjacent changes of the queue, which make one transaction.
@@ -52,12 +52,18 @@ std::optional<Limit> exceeded_limit(const Error& error);
 // No request tells the limits of a server, so the queue learns them from refusals.
 class Changes {
  public:
-  // With the checkpoint, a transaction stays within etcd's default limits of 128 operations and 1.5 MiB.
-  static constexpr size_t kMaxOperations = 127;
+  // A transaction has one condition for each change, and two more. It stays within etcd's default limits of 128
+  // conditions and 1.5 MiB.
+  static constexpr size_t kMaxOperations = 126;
   static constexpr size_t kMaxBytes = size_t{1} << 20;
 
-  // Requires that revisions do not fall.
+  // Requires that revisions do not fall. The change joins no portion before release().
   void add(Change change);
+  // Lets the first `count` changes join portions. Requires that they end with the last change of a revision.
+  void release(size_t count);
+  size_t released() const { return released_; }
+  size_t size() const { return queue_.size(); }
+  const Change& operator[](size_t position) const { return queue_[position]; }
   bool empty() const { return queue_.empty(); }
   size_t bytes() const { return bytes_; }
   // Requires a change.
@@ -65,8 +71,8 @@ class Changes {
   // Drops all changes, and keeps the limits.
   void clear();
 
-  // Chooses whole revisions with different keys, or else a part of the first revision. Empty only without changes.
-  // The changes before `first` belong to earlier portions. `wanted_bytes` never divides a revision.
+  // Chooses whole revisions with different keys, or else a part of the first revision. Empty only without released
+  // changes. The changes before `first` belong to earlier portions. `wanted_bytes` never divides a revision.
   Portion next_portion(size_t first = 0, size_t wanted_bytes = kMaxBytes) const;
   // `lease` is Checkpoint::lease.
   std::vector<client::RequestOp> operations(const Portion& portion, client::LeaseId lease = 0) const;
@@ -87,6 +93,7 @@ class Changes {
   bool ends_revision(size_t count) const;
 
   std::deque<Change> queue_;
+  size_t released_ = 0;  // <= queue_.size()
   size_t bytes_ = 0;
   Size usual_;    // half of a refused size, so that few refusals follow
   Size largest_;  // just below a refused size; for a revision that would otherwise be divided. usual_ <= largest_

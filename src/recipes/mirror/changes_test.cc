@@ -9,6 +9,7 @@ namespace {
 
 std::vector<size_t> transaction_sizes(Changes& changes, size_t most_changes = SIZE_MAX) {
   std::vector<size_t> sizes;
+  changes.release(changes.size());
   while (!changes.empty()) {
     const Portion portion = changes.next_portion();
     if (portion.changes > most_changes) {
@@ -35,7 +36,7 @@ TEST(MirrorChanges, OnlyARevisionAboveTheLimitsIsDivided) {
   for (int i = 0; i < 200; ++i) changes.add({std::to_string(i), std::nullopt, 2});
   changes.add({"large", std::string(Changes::kMaxBytes + 1, 'x'), 3});
   changes.add({"last", "", 4});
-  EXPECT_EQ(transaction_sizes(changes), (std::vector<size_t>{1, 127, 73, 1, 1}));
+  EXPECT_EQ(transaction_sizes(changes), (std::vector<size_t>{1, 126, 74, 1, 1}));
 }
 
 TEST(MirrorChanges, RefusalDividesNoRevisionThatFits) {

@@ -20,7 +20,11 @@ std::string mirror_key(std::string_view prefix, std::string_view part) {
 
 }  // namespace
 
-std::string checkpoint_key(std::string_view prefix) { return mirror_key(prefix, "checkpoint"); }
+client::RangeRequest records_range() {
+  return {.key = client::prefix_end(wire::kMirrorConflicts), .range_end = client::prefix_end(kMirrorRecords)};
+}
+
+std::string checkpoint_key(std::string_view prefix) { return mirror_key(prefix, wire::kCheckpointKey); }
 std::string election_name(std::string_view prefix) { return mirror_key(prefix, "election"); }
 std::string fence_key(std::string_view prefix) { return mirror_key(prefix, wire::kPromotedKey); }
 std::string folder_of_copy(std::string_view prefix) { return mirror_key(prefix, ""); }
@@ -44,6 +48,7 @@ std::string encode(const Checkpoint& checkpoint) {
   out.field("prefix", wire::url_encode(checkpoint.prefix, "/")).field("revision", checkpoint.revision);
   out.optional("comparing", checkpoint.comparing).optional("partial", checkpoint.partial);
   out.optional("knows_leases", checkpoint.knows_leases);
+  out.optional("checked", checkpoint.checked).optional("longest_ttl", checkpoint.longest_ttl_s);
   return out.optional("lease", static_cast<uint64_t>(checkpoint.lease)).close('}').take();
 }
 
@@ -58,9 +63,11 @@ Result<Checkpoint> decode_checkpoint(std::string_view value) {
   const bool promoted = in["promoted"].flag();
   const bool knows_leases = in["knows_leases"].flag();
   const auto lease = static_cast<client::LeaseId>(in["lease"].number<uint64_t>());
+  const auto checked = in["checked"].number<uint64_t>();
+  const auto longest_ttl_s = std::min<uint64_t>(in["longest_ttl"].number<uint64_t>(), kLongestLockTtlS);
   const uint32_t version = promoted ? kPromotedVersion : kCheckpointVersion;
   if (in["version"].number<uint32_t>() != version || !document.check() || !prefix ||
-      std::max(revision, comparing) >= INT64_MAX) {
+      std::max({revision, comparing, checked}) >= INT64_MAX) {
     return fail(Code::Corrupt, "the checkpoint is unreadable; a newer release may have written it");
   }
   return Checkpoint{.cluster = cluster,
@@ -70,7 +77,9 @@ Result<Checkpoint> decode_checkpoint(std::string_view value) {
                     .partial = partial,
                     .promoted = promoted,
                     .lease = lease,
-                    .knows_leases = knows_leases};
+                    .knows_leases = knows_leases,
+                    .checked = static_cast<client::Revision>(checked),
+                    .longest_ttl_s = static_cast<int64_t>(longest_ttl_s)};
 }
 
 }  // namespace witan::mirror

@@ -17,6 +17,9 @@ namespace witan::mirror {
 // In place of the id of a cluster: the source has lost revisions that the copy has.
 inline constexpr uint64_t kLostSource = 0;
 
+// A longer lease rarely holds a lock. A restore holds writes for no longer, either (core B6).
+inline constexpr int64_t kLongestLockTtlS = 300;
+
 struct Checkpoint {
   // Whether the copy is a whole state of the source, at `target` or later.
   bool has_reached(client::Revision target) const { return revision >= target && !partial; }
@@ -35,9 +38,16 @@ struct Checkpoint {
   // promotion ends it, because no client of the source could release those copies afterwards. 0: none yet.
   client::LeaseId lease = 0;
   bool knows_leases = false;  // no such copy lacks that lease; false after a refused grant or an earlier release
+  // In the destination: each value of the copy up to this revision was written by a mirror, or is set aside (audit.h).
+  // 0: the checkpoint is from a release without this field.
+  client::Revision checked = 0;
+  int64_t longest_ttl_s = 0;  // among the source's leases that had keys in the prefix; at most kLongestLockTtlS
 };
 
 inline constexpr std::string_view kMirrorRecords = wire::kMirrorFolders;
+
+// The request for the records of all copies. It omits the conflicts, whose number and size have no limit.
+client::RangeRequest records_range();
 
 // The keys below kMirrorRecords. All belong to the prefix in the destination.
 std::string folder_of_copy(std::string_view prefix);

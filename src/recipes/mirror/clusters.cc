@@ -31,6 +31,8 @@ Error described(std::string_view cluster, const Error& error) {
   return {is_denial ? Code::Invalid : error.code, fmt::format("the {}: {}", cluster, error.message)};
 }
 
+bool is_above_rate(const Error& error) { return client::error_kind(error) == client::ErrorKind::TooManyRequests; }
+
 std::string quoted_key(std::string_view key) {
   constexpr size_t kLongest = 200;  // about two lines of a terminal
   return json_string(key.substr(0, kLongest)) + (key.size() > kLongest ? "..." : "");

@@ -33,6 +33,8 @@ client::RangeRequest range_of(const std::string& prefix);
 
 // Names the cluster in the message of an error. A missing right becomes Invalid, because no further attempt gains it.
 Error described(std::string_view cluster, const Error& error);
+// Whether a cluster has refused a request for the request rate of its user. Also accepts the result of described().
+bool is_above_rate(const Error& error);
 // Quotes a key for a message, and shortens a long key.
 std::string quoted_key(std::string_view key);
 

@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "client/connection/error_kind.h"
 #include "foundation/base/check.h"
 #include "services/inventory/recipe_keys.h"
 
@@ -21,13 +20,6 @@ client::Pager pager_of(client::Api& api, const std::string& prefix, client::Revi
   return {api, std::move(range), revision == 0 ? client::Pager::Revisions::Latest : client::Pager::Revisions::One};
 }
 
-// A follower of a copied configuration reports in the destination. The key of a report ends with its lease, which tells
-// that report from the copy of one.
-bool is_local_report(const std::string& key, client::LeaseId lease) {
-  return key.contains(inventory::configuration::kReports) && lease != 0 &&
-         key.ends_with(fmt::format("-{:x}", static_cast<uint64_t>(lease)));
-}
-
 // Removes and returns the first of `keys` if it is `key`.
 std::optional<client::KeyValue> take_key(std::deque<client::KeyValue>& keys, const std::string& key) {
   if (keys.empty() || keys.front().key != key) return std::nullopt;
@@ -37,6 +29,12 @@ std::optional<client::KeyValue> take_key(std::deque<client::KeyValue>& keys, con
 }
 
 }  // namespace
+
+// The key of a report ends with its lease, which tells that report from the copy of a report in the source.
+bool is_local_report(const std::string& key, client::LeaseId lease) {
+  return key.contains(inventory::configuration::kReports) && lease != 0 &&
+         key.ends_with(fmt::format("-{:x}", static_cast<uint64_t>(lease)));
+}
 
 Comparison::Comparison(const Clusters& clusters, Revisions revisions, std::optional<client::LeaseId> lease)
     : prefixes_(clusters.prefixes), lease_(lease),
@@ -59,8 +57,7 @@ void Comparison::step(Done done) {
           ++lost_pages_;
           return step(std::move(done));
         }
-        const bool is_above_rate = !page && client::error_kind(page.error()) == client::ErrorKind::TooManyRequests;
-        if (is_above_rate && rate_refusals_ < kMostRateRefusals) {
+        if (!page && is_above_rate(page.error()) && rate_refusals_ < kMostRateRefusals) {
           ++rate_refusals_;
           return pause_.start(kRefusalPause, [this, done = std::move(done)]() mutable { step(std::move(done)); });
         }
@@ -92,11 +89,13 @@ std::optional<Difference> Comparison::compare_lowest_key() {
 
   std::optional<std::string> key = prefixes_.copy_of(prefixes_.source + suffix);
   if (!key || (!original && is_local_report(*key, copy->lease))) return std::nullopt;
-  if (!original) return Difference{.kind = Difference::Kind::Extra, .repair = {.key = *std::move(key)}};
-  const bool is_leased = original->lease != 0;
-  if (copy && copy->value == original->value && has_right_lease(*copy, is_leased)) return std::nullopt;
-  return Difference{.kind = copy ? Difference::Kind::Different : Difference::Kind::Missing,
-                    .repair = {.key = *std::move(key), .value = std::move(original->value), .is_leased = is_leased}};
+  const size_t replaced_bytes = copy ? copy->value.size() : 0;
+  if (!original) return Difference{Difference::Kind::Extra, {.key = *std::move(key)}, replaced_bytes};
+  if (copy && copy->value == original->value && has_right_lease(*copy, original->lease != 0)) return std::nullopt;
+  return Difference{
+      .kind = copy ? Difference::Kind::Different : Difference::Kind::Missing,
+      .repair = {.key = *std::move(key), .value = std::move(original->value), .source_lease = original->lease},
+      .replaced_bytes = replaced_bytes};
 }
 
 bool Comparison::has_right_lease(const client::KeyValue& copy, bool original_is_leased) const {

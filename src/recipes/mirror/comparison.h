@@ -22,8 +22,12 @@ struct Difference {
     Extra,      // only the copy has the key
   };
   Kind kind = Kind::Missing;
-  Change repair;  // the write that removes the difference
+  Change repair;              // the write that removes the difference
+  size_t replaced_bytes = 0;  // of the value in the copy
 };
+
+// Whether a key of the copy is the report of a program that follows a copied configuration. No mirror touches that key.
+bool is_local_report(const std::string& key, client::LeaseId lease);
 
 // Holds at most one page of each side.
 class Comparison {

@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "client/connection/error_kind.h"
 #include "foundation/base/check.h"
 #include "foundation/base/planted.h"
 
@@ -20,11 +19,18 @@ constexpr Duration kQuietInterval = seconds(5);
 constexpr Duration kLargeKeyPause = seconds(2);
 // About 1,500 changes of one key a second, at a round trip of 80 ms.
 constexpr size_t kMaxTrain = 128;
+// An audit reads the names of the whole copy, and no transaction runs meanwhile. So audits get a twentieth of the time.
+constexpr Duration kShortestAuditPause = seconds(1);
+constexpr int kAuditPauseFactor = 20;
+constexpr int kMostFailedConditions = 10;  // in a row, so that a client that always writes first is reported
+
+Checkpoint stored_checkpoint(const Inspection& found) {
+  return decode_checkpoint(found.copies.own.stored.value).value_or(Checkpoint());
+}
 
 // Whether the destination has refused a transaction for its size, its rate or its memory, and has not written it.
 bool is_refusal_for_limit(const Error& error) {
-  return exceeded_limit(error) || error.code == Code::Exhausted ||
-         client::error_kind(error) == client::ErrorKind::TooManyRequests;
+  return exceeded_limit(error) || error.code == Code::Exhausted || is_above_rate(error);
 }
 
 }  // namespace
@@ -35,7 +41,9 @@ Copier::Copier(const Clusters& clusters, Start start, Progress& progress, const 
       stored_at_(start.found.copies.own.stored.mod_revision), committed_at_(clusters.loop().now()),
       source_is_lost_(checkpoint_.is_ahead_of(start.found.source.revision)),
       comparison_reason_(std::move(start.beginning.comparison_reason)),
-      milestone_(Milestone{start.found.begun, start.found.source.revision}), timer_(clusters.loop()) {
+      inquiry_(clusters, !start.drops_acls, stored_checkpoint(start.found).longest_ttl_s),
+      authorship_(start.checked, stored_at_), milestone_(Milestone{start.found.begun, start.found.source.revision}),
+      timer_(clusters.loop()) {
   progress_.source_revision = start.found.source.revision;
   progress_.destination_revision = start.found.destination_revision;
   if (comparison_reason_.empty() && !source_is_lost_) {
@@ -45,7 +53,7 @@ Copier::Copier(const Clusters& clusters, Start start, Progress& progress, const 
     watch({.cluster = checkpoint_.cluster, .revision = checkpoint_.revision});
   }
   // An overwrite starts from a blank checkpoint, but keeps the lease of the stored checkpoint.
-  lease_ = decode_checkpoint(start.found.copies.own.stored.value).value_or(Checkpoint()).lease;
+  lease_ = stored_checkpoint(start.found).lease;
   if (lease_ == 0) lease_ = progress_.unrecorded_lease;
   if (lease_ != 0) renew_lease();
   timer_.start(Duration::zero(), [this] { proceed(); });
@@ -54,13 +62,26 @@ Copier::Copier(const Clusters& clusters, Start start, Progress& progress, const 
 void Copier::proceed() {
   if (busy_) return;
   if (source_is_lost_) return give_up_source();
+  if (needs_audit()) return audit();
+  if (on_finished_) return has_unrecorded_audit_ ? record_audit() : std::exchange(on_finished_, nullptr)();
   if (watch_ != nullptr && changes_.bytes() < kMaxWaitingBytes / 2) watch_->resume();
   // The changes that have arrived come before a comparison, so that the order holds.
+  if (!changes_.empty() && changes_.released() == 0) return inquire();
   if (!changes_.empty()) return needs_lease_ ? grant_lease() : commit();
   if (!comparison_reason_.empty()) return start_comparison();
   if (comparison_) return continue_comparison();
   if (received_ > checkpoint_.revision && clusters_.loop().now() - committed_at_ >= kQuietInterval) return commit();
+  if (has_unrecorded_audit_) return record_audit();
   note_progress(received_);
+}
+
+void Copier::finish(Task done) {
+  CHECK(!comparison_, "a copy is not current during a comparison");
+  on_finished_ = std::move(done);
+  watch_.reset();
+  changes_.clear();
+  must_audit_ = authorship_.has_unchecked_keys();
+  if (!busy_) timer_.start(Duration::zero(), [this] { proceed(); });
 }
 
 void Copier::proceed_after(Duration pause) {
@@ -69,6 +90,13 @@ void Copier::proceed_after(Duration pause) {
     busy_ = false;
     proceed();
   });
+}
+
+void Copier::retry_or_fail(const Error& error) {
+  if (!is_above_rate(error) || rate_refusals_ == kMostRateRefusals) return fail_with(error);
+  ++rate_refusals_;
+  longest_train_ = 1;
+  proceed_after(kRefusalPause);
 }
 
 void Copier::fail_with(const Error& error) {
@@ -130,8 +158,72 @@ void Copier::grant_lease() {
 }
 
 void Copier::queue(Change change) {
-  needs_lease_ |= change.is_leased && lease_ == 0;
+  needs_lease_ |= change.source_lease != 0 && lease_ == 0;
   changes_.add(std::move(change));
+}
+
+// ---- The checks before a write
+
+bool Copier::needs_audit() const {
+  if (must_audit_ || on_finished_) return must_audit_;
+  return authorship_.has_unchecked_transactions() && clusters_.loop().now() >= next_audit_;
+}
+
+void Copier::audit() {
+  busy_ = true;
+  Audit::Handlers handlers;
+  handlers.on_conflict = [this, before = progress_.conflicts](const std::string& key) {
+    ++progress_.conflicts;
+    if (progress_.conflicts > before + 1) return;  // one line for each audit
+    log_.warn(
+        "the source lacks writes of other clients to the copy, such as {}; their values are set aside, and "
+        "--conflicts lists them",
+        quoted_key(key));
+  };
+  handlers.done = [this, begun = clusters_.loop().now()](const Result<Audit::Outcome>& outcome) {
+    audit_.reset();
+    if (!outcome) return retry_or_fail(outcome.error());
+    const Instant now = clusters_.loop().now();
+    next_audit_ = now + std::max(kShortestAuditPause, (now - begun) * kAuditPauseFactor);
+    authorship_.on_checked(outcome->revision);
+    has_unrecorded_audit_ |= outcome->has_found_keys;
+    busy_ = must_audit_ = false;
+    proceed();
+  };
+  audit_.emplace(clusters_, authorship_, right_to_write(), std::move(handlers));
+}
+
+void Copier::record_audit() {
+  CHECK(train_.empty() && changes_.empty());
+  busy_ = true;
+  train_sent_ = clusters_.loop().now();
+  Checkpoint next = checkpoint_;
+  next.checked = authorship_.checked();
+  send({.checkpoint = std::move(next)}, right_to_write());
+}
+
+// Changes that arrive meanwhile wait for the next inquiry.
+void Copier::inquire() {
+  const size_t count = changes_.size();
+  for (size_t position = 0; position < count; ++position) inquiry_.add(changes_[position]);
+  if (!inquiry_.has_questions()) {
+    changes_.release(count);
+    return proceed();
+  }
+  busy_ = true;
+  inquiry_.ask([this, count](const Result<std::optional<std::string>>& protected_key) {
+    if (!protected_key) return retry_or_fail(protected_key.error());
+    if (*protected_key) {
+      progress_.has_met_acl = true;
+      return fail_with({Code::Invalid,
+                        fmt::format("the source: the znode {} has an ACL, which its copy would lack; limit the access "
+                                    "to the copy with grants, and then add --drop-acls",
+                                    quoted_key(**protected_key))});
+    }
+    changes_.release(count);
+    busy_ = false;
+    proceed();
+  });
 }
 
 // ---- Following
@@ -161,7 +253,7 @@ void Copier::on_batch(client::ViewBatch batch) {
   for (client::Event& event : batch.events) {
     std::optional<std::string> key = clusters_.prefixes.copy_of(event.kv.key);
     if (!key) continue;
-    Change change{.key = *std::move(key), .revision = event.kv.mod_revision, .is_leased = event.kv.lease != 0};
+    Change change{.key = *std::move(key), .revision = event.kv.mod_revision, .source_lease = event.kv.lease};
     if (event.type == client::EventType::Put) change.value = std::move(event.kv.value);
     queue(std::move(change));
   }
@@ -249,8 +341,12 @@ void Copier::continue_comparison() {
 // ---- Transactions
 
 Checkpoint Copier::checkpoint_after(const Portion& portion) const {
-  Checkpoint next{
-      .cluster = checkpoint_.cluster, .prefix = checkpoint_.prefix, .lease = lease_, .knows_leases = knows_leases_};
+  Checkpoint next{.cluster = checkpoint_.cluster,
+                  .prefix = checkpoint_.prefix,
+                  .lease = lease_,
+                  .knows_leases = knows_leases_,
+                  .checked = authorship_.checked(),
+                  .longest_ttl_s = inquiry_.longest_ttl_s()};
   if (source_is_lost_) {
     next.cluster = kLostSource;
   } else if (comparison_) {
@@ -267,10 +363,14 @@ Checkpoint Copier::checkpoint_after(const Portion& portion) const {
 void Copier::commit() {
   CHECK(train_.empty());
   busy_ = true;
-  const std::string key = checkpoint_key(clusters_.prefixes.destination);
   train_sent_ = clusters_.loop().now();
-  send(changes_.next_portion(0, progress_.train_bytes),
-       client::Compare::mod_revision(key, client::CompareResult::Equal, stored_at_));
+  EarlierChanges earlier;
+  const auto add_to_train = [&](const Portion& portion, std::vector<client::Compare> conditions) {
+    protect_keys(portion, earlier, conditions);
+    send({portion, checkpoint_after(portion)}, std::move(conditions));
+  };
+  add_to_train(changes_.next_portion(0, progress_.train_bytes), right_to_write());
+  const std::string key = checkpoint_key(clusters_.prefixes.destination);
   // The bytes of a train are limited, because its transactions share one timeout.
   for (size_t bytes = train_.front().portion.bytes; train_.size() < longest_train_;) {
     const Transaction& last = train_.back();
@@ -281,15 +381,38 @@ void Copier::commit() {
     bytes += next.bytes;
     // Progress is reported only between revisions, so a train must not go on into the middle of the next revision.
     if (next.changes == 0 || next.divides_revision || bytes > progress_.train_bytes) return;
-    send(next, client::Compare::value(key, client::CompareResult::Equal, encode(last.checkpoint)));
+    add_to_train(next,
+                 {leadership_, client::Compare::value(key, client::CompareResult::Equal, encode(last.checkpoint))});
   }
 }
 
-void Copier::send(const Portion& portion, client::Compare expected) {
-  train_.push_back({portion, checkpoint_after(portion)});
+std::vector<client::Compare> Copier::right_to_write() const {
+  const std::string key = checkpoint_key(clusters_.prefixes.destination);
+  return {leadership_, client::Compare::mod_revision(key, client::CompareResult::Equal, stored_at_)};
+}
+
+// The revision of an earlier transaction of the train is not known yet, so the condition names what that transaction
+// writes.
+void Copier::protect_keys(const Portion& portion, EarlierChanges& earlier,
+                          std::vector<client::Compare>& conditions) const {
+  for (size_t position = portion.first; position < portion.first + portion.changes; ++position) {
+    const Change& change = changes_[position];
+    const Change* const previous = std::exchange(earlier[change.key], &change);
+    if (previous == nullptr) {
+      conditions.push_back(authorship_.condition(change.key));
+    } else if (previous->value) {
+      conditions.push_back(client::Compare::value(change.key, client::CompareResult::Equal, *previous->value));
+    } else {
+      conditions.push_back(client::Compare::version(change.key, client::CompareResult::Equal, 0));
+    }
+  }
+}
+
+void Copier::send(Transaction transaction, std::vector<client::Compare> conditions) {
+  train_.push_back(std::move(transaction));
   ++unanswered_;
-  client::TxnRequest request{.compare = {leadership_, std::move(expected)},
-                             .success = changes_.operations(portion, lease_)};
+  client::TxnRequest request{.compare = std::move(conditions),
+                             .success = changes_.operations(train_.back().portion, lease_)};
   const std::string key = checkpoint_key(clusters_.prefixes.destination);
   request.success.push_back({client::PutRequest{.key = key, .value = encode(train_.back().checkpoint)}});
   auto done = [this, place = train_.size() - 1](Result<client::TxnResponse> answer) {
@@ -306,10 +429,8 @@ void Copier::finish_train() {
   fit_trains_to_link(train);
   const Transaction& head = train.front();
   if (!head.answer) return on_commit_error(head.portion, head.answer.error());
-  if (!head.answer->succeeded) {
-    return fail_with({Code::Refused, "the destination: the leadership or the checkpoint has changed"});
-  }
-  rate_refusals_ = 0;
+  if (!head.answer->succeeded) return on_failed_condition(head.portion);
+  rate_refusals_ = failed_conditions_ = 0;
   bool was_refused = false;
   for (const Transaction& one : train) {
     if (one.answer) continue;
@@ -319,11 +440,7 @@ void Copier::finish_train() {
   size_t written = 0;
   for (const Transaction& one : train) {
     if (!one.answer || !one.answer->succeeded) break;
-    checkpoint_ = one.checkpoint;
-    progress_.unrecorded_lease = 0;
-    progress_.destination_revision = stored_at_ = one.answer->header.revision;
-    changes_.remove(one.portion);
-    progress_.changes += one.portion.changes;
+    on_written(one);
     ++written;
   }
   longest_train_ = was_refused ? written : std::min(2 * written, kMaxTrain);
@@ -335,8 +452,36 @@ void Copier::finish_train() {
   }
   const auto alive = guard_.watch();
   // A mirror that ends at its milestone must not leave a part of a revision.
-  if (!checkpoint_.partial) note_progress(checkpoint_.revision);
+  if (!checkpoint_.partial && !on_finished_) note_progress(checkpoint_.revision);
   if (!alive.expired()) proceed();
+}
+
+void Copier::on_written(const Transaction& transaction) {
+  checkpoint_ = transaction.checkpoint;
+  has_unrecorded_audit_ = false;
+  if (checkpoint_.lease == lease_) progress_.unrecorded_lease = 0;
+  progress_.destination_revision = stored_at_ = transaction.answer->header.revision;
+  authorship_.on_transaction(stored_at_);
+  for (size_t position = 0; position < transaction.portion.changes; ++position) {
+    authorship_.on_key(changes_[position].key, stored_at_);
+    if (changes_[position].source_lease != 0) ++progress_.leased_changes;
+  }
+  changes_.remove(transaction.portion);
+  progress_.changes += transaction.portion.changes;
+}
+
+// The response does not tell which condition has failed. The audit fails if it was the leadership or the checkpoint.
+void Copier::on_failed_condition(const Portion& portion) {
+  if (portion.changes == 0) return fail_with(lost_right_to_write());
+  ++failed_conditions_;
+  if (failed_conditions_ > kMostFailedConditions) {
+    return fail_with({Code::Refused,
+                      "the destination: another client keeps writing keys that the source changes, too; stop that "
+                      "client, or use --promote for a failover"});
+  }
+  must_audit_ = true;
+  busy_ = false;
+  proceed();
 }
 
 // The renewals of the mirror's lease wait behind a train, and the session drops a connection that delays them. So a
@@ -361,13 +506,8 @@ void Copier::fit_trains_to_link(const std::vector<Transaction>& train) {
 }
 
 void Copier::on_commit_error(const Portion& portion, const Error& error) {
-  if (client::error_kind(error) == client::ErrorKind::TooManyRequests && rate_refusals_ < kMostRateRefusals) {
-    ++rate_refusals_;
-    longest_train_ = 1;
-    return proceed_after(kRefusalPause);
-  }
   const std::optional<Limit> limit = exceeded_limit(error);
-  if (!limit) return fail_with(described("destination", error));
+  if (!limit) return retry_or_fail(described("destination", error));
   if (portion.changes > 1) {
     changes_.on_refused(portion, *limit);
     busy_ = false;

@@ -1,5 +1,7 @@
 #include "recipes/mirror/copies.h"
 
+#include <algorithm>
+
 #include "foundation/base/planted.h"
 #include "recipes/mirror/changes.h"
 #include "recipes/mirror/checkpoint.h"
@@ -30,6 +32,14 @@ CopyRecords records_of_copy(const std::string& prefix, const std::vector<client:
 client::Revision CopyRecords::promoted_at() const {
   if (fence) return fence->mod_revision;
   return decode_checkpoint(stored.value).value_or(Checkpoint()).promoted ? stored.mod_revision : 0;
+}
+
+// An earlier release has left no record of other clients' writes, so all keys up to its last write count as its own.
+// A repeated promotion writes the checkpoint again after the applications' writes, but keeps the creation of the fence.
+client::Revision CopyRecords::checked() const {
+  const client::Revision recorded = decode_checkpoint(stored.value).value_or(Checkpoint()).checked;
+  if (recorded != 0) return std::min(recorded, stored.mod_revision);
+  return fence ? std::min(fence->create_revision, stored.mod_revision) : stored.mod_revision;
 }
 
 Copies Copies::around(const std::string& prefix, const std::vector<client::KeyValue>& records) {

@@ -13,6 +13,8 @@ namespace witan::mirror {
 struct CopyRecords {
   // The revision of the last promotion; 0 if the copy is not promoted.
   client::Revision promoted_at() const;
+  // Checkpoint::checked, or its substitute for the checkpoint of an earlier release; 0 without a checkpoint.
+  client::Revision checked() const;
 
   std::string prefix;
   client::KeyValue stored{};                   // the key of the checkpoint; its mod_revision is 0 if it does not exist

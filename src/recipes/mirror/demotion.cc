@@ -64,9 +64,9 @@ void check_demotion(const Clusters& clusters, const Inspection& found, Mode mode
     Result<> checked = check_no_reverse_mirror(*records, prefixes, found.destination_id);
     if (checked && mode != Mode::ForcedFailback) checked = check_direction(reverse, found);
     if (!checked) return done(checked.error());
-    done(copied_revision(reverse));
+    done(reverse ? reverse->revision : 0);
   };
-  clusters.source.range(range_of(std::string(kMirrorRecords)), kRequestTimeout, std::move(judge));
+  clusters.source.range(records_range(), kRequestTimeout, std::move(judge));
 }
 
 }  // namespace witan::mirror

@@ -11,7 +11,7 @@
 namespace witan::mirror {
 
 // Refuses a demotion in the wrong direction, or against a running mirror. Passes the last revision of the destination
-// that the source has copied; 0: none. Errors name their cluster.
+// that the source has copied completely; 0: none. Errors name their cluster.
 void check_demotion(const Clusters& clusters, const Inspection& found, Mode mode,
                     client::Api::Done<client::Revision> done);
 

@@ -1,5 +1,6 @@
 #include "recipes/mirror/inspection.h"
 
+#include <array>
 #include <utility>
 
 #include "client/connection/error_kind.h"
@@ -26,25 +27,7 @@ Result<Inspection> inspection_of(const client::TxnResponse& response, const std:
   return found;
 }
 
-// A right on the records of its own prefix is enough for a mirror, so a denial of all records is no error.
-void read_destination(const Clusters& clusters, bool with_other_copies, client::Api::Done<Inspection> done) {
-  const std::string& prefix = clusters.prefixes.destination;
-  const auto [first, later] = first_key_requests(prefix);
-  const std::string records = with_other_copies ? std::string(kMirrorRecords) : folder_of_copy(prefix);
-  auto on_read = [clusters, with_other_copies,
-                  done = std::move(done)](const Result<client::TxnResponse>& read) mutable {
-    const bool is_denied = !read && client::error_kind(read.error()) == client::ErrorKind::PermissionDenied;
-    if (is_denied && with_other_copies) return read_destination(clusters, false, std::move(done));
-    Result<Inspection> found = read ? inspection_of(*read, clusters.prefixes.destination) : read.error();
-    if (!found) return done(described("destination", found.error()));
-    found->sees_other_copies = with_other_copies;
-    done(std::move(found));
-  };
-  clusters.destination.txn({.success = {{range_of(records)}, {first}, {later}}}, kRequestTimeout, std::move(on_read));
-}
-
-}  // namespace
-
+// Returns two requests, one of which finds the first key below `prefix` that is not below /witan/.
 std::array<client::RangeRequest, 2> first_key_requests(const std::string& prefix) {
   client::RangeRequest first = range_of(prefix);
   first.keys_only = true;
@@ -54,6 +37,25 @@ std::array<client::RangeRequest, 2> first_key_requests(const std::string& prefix
   if (kOwnKeys.starts_with(prefix)) later.key = client::prefix_end(kOwnKeys);
   return {first, later};
 }
+
+// A right on the records of its own prefix is enough for a mirror, so a denial of all records is no error.
+void read_destination(const Clusters& clusters, bool with_other_copies, client::Api::Done<Inspection> done) {
+  const std::string& prefix = clusters.prefixes.destination;
+  const auto [first, later] = first_key_requests(prefix);
+  const client::RangeRequest records = with_other_copies ? records_range() : range_of(folder_of_copy(prefix));
+  auto on_read = [clusters, with_other_copies,
+                  done = std::move(done)](const Result<client::TxnResponse>& read) mutable {
+    const bool is_denied = !read && client::error_kind(read.error()) == client::ErrorKind::PermissionDenied;
+    if (is_denied && with_other_copies) return read_destination(clusters, false, std::move(done));
+    Result<Inspection> found = read ? inspection_of(*read, clusters.prefixes.destination) : read.error();
+    if (!found) return done(described("destination", found.error()));
+    found->sees_other_copies = with_other_copies;
+    done(std::move(found));
+  };
+  clusters.destination.txn({.success = {{records}, {first}, {later}}}, kRequestTimeout, std::move(on_read));
+}
+
+}  // namespace
 
 void inspect_destination(const Clusters& clusters, client::Api::Done<Inspection> done) {
   read_destination(clusters, true, std::move(done));

@@ -1,7 +1,6 @@
 // Inspection: the state of a copy and of its source, from which a mirror or a verification starts.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -27,9 +26,6 @@ struct Inspection {
   Instant begun{};  // before both reads
   client::ResponseHeader source{};
 };
-
-// Returns two requests, one of which finds the first key below `prefix` that is not below /witan/.
-std::array<client::RangeRequest, 2> first_key_requests(const std::string& prefix);
 
 // Reads both clusters. Errors name their cluster.
 void inspect(const Clusters& clusters, client::Api::Done<Inspection> done);

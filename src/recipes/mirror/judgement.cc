@@ -37,7 +37,8 @@ Result<Checkpoint> own_checkpoint(const Inspection& found, const Prefixes& prefi
 Consent Consent::to(const Inspection& found, const Prefixes& prefixes) {
   return {.stored_at = found.copies.own.stored.mod_revision,
           .promoted_at = found.copies.promoted_at(),
-          .is_foreign = !continuable_checkpoint(found, prefixes)};
+          .is_foreign = !continuable_checkpoint(found, prefixes),
+          .discards_until = found.destination_revision};
 }
 
 Result<> judge_promotion(Mode mode, const std::optional<Consent>& consent, const Copies& copies) {

@@ -33,6 +33,8 @@ struct Consent {
   client::Revision stored_at = 0;    // of the checkpoint; 0: none
   client::Revision promoted_at = 0;  // as in Copies
   bool is_foreign = false;           // no mirror of this source could continue the copy
+  // The values of other clients up to this revision of the destination are replaced without being set aside.
+  client::Revision discards_until = 0;
 };
 
 // Refuses a promoted copy, unless a demotion has seen that promotion at its start. Error: Invalid.

@@ -39,7 +39,7 @@ void LoopDetector::read() {
     handlers_.on_denied();
     clear();
   };
-  clusters_.source.range(range_of(std::string(kMirrorRecords)), kRequestTimeout, guard_.wrap(done));
+  clusters_.source.range(records_range(), kRequestTimeout, guard_.wrap(done));
 }
 
 void LoopDetector::on_records(const client::RangeResponse& records) {

@@ -78,22 +78,11 @@ void Mirror::take_consent(const Inspection& found) {
     fence_ = client::Compare::value(fence->key, client::CompareResult::Equal, fence->value);
   }
   check_demotion(clusters_, found, options_.mode, attempt_->wrap([this, found](const Result<client::Revision>& copied) {
-    copied ? warn_of_uncopied_writes(found, *copied) : on_error(copied.error());
-  }));
-}
-
-// Such writes are no reason to refuse, because a failback begins with them after every unplanned failover.
-void Mirror::warn_of_uncopied_writes(const Inspection& found, client::Revision copied) {
-  const auto proceed = [this, found](const std::optional<std::string>& key) {
-    if (key) {
-      log_.warn(
-          "the destination has writes that the source never copied, such as {}, and loses them now; `witan undo` there "
-          "brings them back from revision {}",
-          quoted_key(*key), found.destination_revision);
-    }
+    if (!copied) return on_error(copied.error());
+    // Without --overwrite, a demotion discards only the values that the source has copied.
+    if (options_.mode == Mode::Failback) consent_->discards_until = std::min(consent_->discards_until, *copied);
     rehearse(found);
-  };
-  find_foreign_write(clusters_, std::max(copied, found.copies.own.stored.mod_revision), attempt_->wrap(proceed));
+  }));
 }
 
 void Mirror::rehearse(const Inspection& found) {
@@ -105,12 +94,18 @@ void Mirror::rehearse(const Inspection& found) {
   if (lasts(options_.mode) || !found.first_key) return proceed({});
   const Checkpoint checkpoint{
       .cluster = found.source.cluster_id, .prefix = options_.prefixes.source, .comparing = found.source.revision};
-  verify({.source = found.source.revision}, [this, checkpoint, proceed](const Findings& findings) {
+  const auto judge = [this, checkpoint, proceed](const Findings& findings) {
     log_.info("the destination has {} keys to replace and {} to delete, and lacks {}", findings.different,
               findings.extra, findings.missing);
-    if (!findings.largest_write) return proceed({});
+    const Result<> has_room = room_.check();
+    if (!has_room || !findings.largest_write) return proceed(has_room);
     rehearse_write(clusters_, *findings.largest_write, checkpoint, attempt_->wrap(proceed));
-  });
+  };
+  Room::read(clusters_.destination, attempt_->wrap([this, judge, revision = found.source.revision](Room room) {
+    room_ = std::move(room);
+    verify({.source = revision}, judge);
+    verification_->observe([this](const Difference& difference) { room_.add(difference); });
+  }));
 }
 
 // ---- The election
@@ -232,19 +227,13 @@ void Mirror::copy() {
     if (is_spent && progress_.comparisons == 0) {
       log_.info("--overwrite is spent, because a mirror has written the copy since the start of this one");
     }
-    Copier::Start start{.leadership = right_to_write(), .found = *found, .beginning = *std::move(beginning)};
-    const bool replaces_all = (consent_ && !is_spent) || options_.mode == Mode::Repair;
-    if (replaces_all || found->copies.own.stored.mod_revision == 0) return start_copier(std::move(start));
-    auto proceed = [this, planned = std::move(start)](const std::optional<std::string>& key) {
-      if (key) {
-        log_.warn(
-            "another client has written {} in the copy, and changes of the source replace such writes; a "
-            "failover needs --promote",
-            quoted_key(*key));
-      }
-      start_copier(planned);
-    };
-    find_foreign_write(clusters_, found->copies.own.stored.mod_revision, attempt_->wrap(std::move(proceed)));
+    // No key has the revision 1, and a checkpoint cannot store the checked revision 0.
+    const client::Revision discarded = consent_ && !is_spent ? consent_->discards_until : 0;
+    start_copier({.leadership = right_to_write(),
+                  .found = *found,
+                  .beginning = *std::move(beginning),
+                  .checked = std::max<client::Revision>({found->copies.own.checked(), discarded, 1}),
+                  .drops_acls = options_.drops_acls});
   }));
 }
 
@@ -258,7 +247,7 @@ void Mirror::start_copier(Copier::Start start) {
   handlers.on_current = [this] {
     if (!problem_.empty()) log_.info("the copy is up to date again");
     problem_.clear();
-    if (!lasts(options_.mode)) complete();
+    if (!lasts(options_.mode)) copier_->finish([this] { complete(); });
   };
   copier_ = std::make_unique<Copier>(clusters_, std::move(start), progress_, log_, std::move(handlers));
 }

@@ -14,6 +14,7 @@
 #include "recipes/mirror/copier.h"
 #include "recipes/mirror/demotion.h"
 #include "recipes/mirror/loop_detector.h"
+#include "recipes/mirror/room.h"
 #include "recipes/mirror/verification.h"
 
 namespace witan::mirror {
@@ -23,7 +24,8 @@ struct Options {
   std::string name;   // shown in the election
   Duration ttl = seconds(10);
   Mode mode = Mode::Follow;
-  uint64_t id = 1;  // not 0; differs between all mirrors that could form a loop
+  bool drops_acls = false;  // copies znodes without their ACLs; otherwise the mirror ends at such a znode
+  uint64_t id = 1;          // not 0; differs between all mirrors that could form a loop
 };
 
 class Mirror {
@@ -47,10 +49,8 @@ class Mirror {
   void begin();
   // Records what a mode that overwrites may replace, and checks the direction of a demotion.
   void take_consent(const Inspection& found);
-  // Compares all keys without a write, so that a key that cannot fit leaves no mixture of both states.
+  // Compares all keys without a write, so that a limit of the destination leaves no mixture of both states.
   void rehearse(const Inspection& found);
-  // `copied`: see check_demotion().
-  void warn_of_uncopied_writes(const Inspection& found, client::Revision copied);
   // Reads whether other mirrors run.
   void read_election();
   // Waits for the leadership until `limit`.
@@ -63,10 +63,10 @@ class Mirror {
   void check_overlap();
   // Continues when no other mirrors lead back to the source.
   void detect_loops();
-  // Inspects the clusters, and warns of the writes of other clients.
+  // Inspects the clusters, and starts the copier.
   void copy();
   void start_copier(Copier::Start start);
-  // Ends a mirror that does not last, when its copier has all earlier changes.
+  // Ends a mirror that does not last, when its copier has finished.
   void complete();
   // Ends the mirror with a success only if the copy equals the source, because a checkpoint does not show the writes of
   // other clients.
@@ -100,6 +100,7 @@ class Mirror {
   Progress progress_;
   std::unique_ptr<Copier> copier_;
   std::optional<LoopDetector> loop_detector_;
+  Room room_;  // of the rehearsal
   std::optional<Verification> verification_;
   int compacted_verifications_ = 0;
   bool has_warned_of_loops_ = false;

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "client/connection/testing/fake_etcd.h"
+#include "recipes/mirror/conflicts.h"
 #include "recipes/mirror/promotion.h"
 #include "recipes/mirror/verification.h"
 
@@ -71,8 +72,8 @@ class MirrorTest : public testing::Test {
   Result<Checkpoint> promote_copy(const std::string& prefix = "/a/", Task meanwhile = [] {}) {
     std::optional<Result<Checkpoint>> result;
     Process& process = connect();
-    promote(process.destination.api, prefix, processes_.size(),
-            [&](Result<Checkpoint> last) { result = std::move(last); });
+    promote(process.destination.api, {.prefix = prefix, .id = processes_.size()},
+            [&](const Result<Promotion>& done) { result = done ? Result<Checkpoint>(done->last) : done.error(); });
     while (!result) {
       meanwhile();
       loop_.run_for(milliseconds(1));
@@ -87,6 +88,11 @@ class MirrorTest : public testing::Test {
     for (int i = 0; i < keys; ++i) source_.put("/a/" + std::to_string(i), std::string(bytes, 'x'));
   }
   Checkpoint checkpoint() const { return decode_checkpoint(copy_.find(checkpoint_key("/a/"))->value).value(); }
+  // The value that is set aside for `key`.
+  std::string kept(const std::string& key) const {
+    const client::KeyValue* const record = copy_.find(Conflict{.key = key}.record(0).key);
+    return record == nullptr ? "(none)" : record->value;
+  }
   bool copy_has(const std::string& key) const { return copy_.find(key) != nullptr; }
 
   env::testing::TestLoop loop_;
@@ -396,6 +402,100 @@ TEST_F(MirrorTest, RepairDoesNotEraseTheCopyOfALostSource) {
   EXPECT_THAT(verify().value().obstacle, HasSubstr("has lost its data"));
   EXPECT_THAT(run({.mode = Mode::Repair}).error(), HasSubstr("has lost its data"));
   EXPECT_TRUE(copy_has("/a/0"));
+}
+
+// ---- The writes of other clients
+
+TEST_F(MirrorTest, ValueOfAnotherClientIsSetAsideWheneverItWasWritten) {
+  fill(3);
+  Process& first = run();
+  copy_.put("/a/0", "just before the change");
+  source_.put("/a/0", "new");
+  copy_.put("/a/1", "long before the deletion");
+  copy_.put("/a/extra", "before a comparison");
+  settle();
+  EXPECT_EQ(copy_.find("/a/1")->value, "long before the deletion");
+  first.mirror->stop({});
+  copy_.put("/a/2", "without a mirror");
+  source_.erase("/a/1");
+  fill(1);
+  source_.compact(source_.revision());
+  copy_.compact(copy_.revision());
+  EXPECT_EQ(run({.mode = Mode::Once}).mirror->progress().conflicts, 1u);
+  EXPECT_TRUE(verify().value().equal());
+  EXPECT_EQ(kept("/a/0"), "just before the change");
+  EXPECT_EQ(kept("/a/1"), "long before the deletion");
+  EXPECT_EQ(kept("/a/2"), "without a mirror");
+  EXPECT_EQ(kept("/a/extra"), "before a comparison");
+}
+
+TEST_F(MirrorTest, WriteBetweenTwoTransactionsOfATrainIsSetAside) {
+  fill(1);
+  run();
+  source_.hold_history(true);
+  for (const char* value : {"first", "second"}) source_.put("/a/0", value);
+  copy_.fail_next("Txn", client::Fault::None);
+  copy_.fail_next("Txn", client::Fault::Slow);
+  source_.hold_history(false);
+  loop_.run_until([&] { return copy_.find("/a/0")->value == "first"; });
+  copy_.put("/a/0", "between");
+  settle();
+  EXPECT_EQ(copy_.find("/a/0")->value, "second");
+  EXPECT_EQ(kept("/a/0"), "between");
+}
+
+TEST_F(MirrorTest, WritesOfAKilledMirrorAreUncertainOnlyWithoutTheirHistory) {
+  for (const bool compacts : {false, true}) {
+    Process& killed = run();
+    const std::string key = compacts ? "/a/compacted" : "/a/proven";
+    for (const std::string& written : {std::string("/a/audited"), key, std::string("/a/last")}) {
+      source_.put(written, key);
+      loop_.run_until([&] { return copy_has(written) && copy_.find(written)->value == key; });
+      loop_.run_for(milliseconds(20));
+    }
+    killed.mirror->stop({});
+    const std::string record =
+        Conflict{.key = key, .kind = Conflict::Kind::Uncertain}.record(copy_.find(key)->mod_revision).key;
+    if (compacts) copy_.compact(copy_.revision());
+    source_.put(key, "later");
+    EXPECT_EQ(run({.mode = Mode::Once}).mirror->progress().conflicts, compacts ? 1u : 0u);
+    EXPECT_EQ(copy_has(record), compacts);
+  }
+}
+
+TEST_F(MirrorTest, OnceLeavesNoWriteUncertain) {
+  for (const size_t bytes : {1, 2, 3}) {
+    fill(300, bytes);
+    const Process& once = run({.mode = Mode::Once});
+    EXPECT_EQ(once.end, Result<>());
+    EXPECT_EQ(once.mirror->progress().conflicts, 0u);
+    copy_.compact(copy_.revision());
+  }
+}
+
+TEST_F(MirrorTest, CheckpointWithoutACheckedRevisionCoversTheKeysBeforeIt) {
+  fill(2);
+  copy_.put("/a/0", "x");
+  copy_.put(checkpoint_key("/a/"), R"({"version":1,"cluster":1,"prefix":"/a/","revision":3})");
+  copy_.put("/a/1", "later");
+  copy_.compact(copy_.revision());
+  fill(2, 2);
+  const Process& once = run({.mode = Mode::Once});
+  EXPECT_EQ(once.end, Result<>());
+  EXPECT_EQ(once.mirror->progress().comparisons, 0u);
+  EXPECT_EQ(once.mirror->progress().conflicts, 1u);
+  EXPECT_EQ(kept("/a/1"), "later");
+}
+
+TEST_F(MirrorTest, ValueThatCannotBeSetAsideIsNotReplaced) {
+  fill(1);
+  const Process& mirror = run();
+  copy_.set_limits({.request_bytes = 2000});
+  copy_.put("/a/0", std::string(3000, 'x'));
+  fill(1, 2);
+  settle();
+  EXPECT_THAT(mirror.error(), HasSubstr("too large to be set aside"));
+  EXPECT_EQ(copy_.find("/a/0")->value.size(), 3000u);
 }
 
 // ---- Failovers

@@ -1,6 +1,6 @@
 #include "recipes/mirror/rehearsal.h"
 
-#include <cstddef>
+#include <cstdint>
 #include <utility>
 
 #include <fmt/format.h>
@@ -13,7 +13,8 @@ void rehearse_write(const Clusters& clusters, const Change& change, const Checkp
                     Function<void(Result<>)> done) {
   const std::string key = checkpoint_key(clusters.prefixes.destination);
   const client::Compare never = client::Compare::version(key, client::CompareResult::Less, 0);
-  const client::TxnRequest request{.compare = {never, never},
+  const client::Compare unchanged = client::Compare::mod_revision(change.key, client::CompareResult::Less, INT64_MAX);
+  const client::TxnRequest request{.compare = {never, never, unchanged},
                                    .success = {{client::PutRequest{.key = change.key, .value = change.value.value()}},
                                                {client::PutRequest{.key = key, .value = encode(checkpoint)}}}};
   auto judge = [name = quoted_key(clusters.prefixes.original_of(change.key)),
@@ -27,25 +28,6 @@ void rehearse_write(const Clusters& clusters, const Change& change, const Checkp
     done(error);
   };
   clusters.destination.txn(request, kRequestTimeout, std::move(judge));
-}
-
-void find_foreign_write(const Clusters& clusters, client::Revision known,
-                        Function<void(std::optional<std::string>)> done) {
-  client::TxnRequest request;
-  for (client::RangeRequest& range : first_key_requests(clusters.prefixes.destination)) {
-    range.min_mod_revision = known + 1;
-    request.success.push_back({range});
-  }
-  auto find = [known, done = std::move(done)](const Result<client::TxnResponse>& response) mutable {
-    for (size_t index = 0; response && index < response->responses.size(); ++index) {
-      const client::RangeResponse* const range = response->range(index);
-      if (range == nullptr || range->kvs.empty()) continue;
-      const client::KeyValue& first = range->kvs.front();
-      if (first.mod_revision > known && !first.key.starts_with(kOwnKeys)) return done(first.key);
-    }
-    done(std::nullopt);
-  };
-  clusters.destination.txn(request, kRequestTimeout, std::move(find));
 }
 
 }  // namespace witan::mirror

@@ -1,8 +1,5 @@
-// Checks before a mirror replaces keys that other clients have written. They change nothing.
+// The check of the largest write before an overwrite. It changes nothing.
 #pragma once
-
-#include <optional>
-#include <string>
 
 #include "recipes/mirror/inspection.h"
 
@@ -11,9 +8,5 @@ namespace witan::mirror {
 // Asks the destination whether its limits and rights allow the transaction for `change`, which must have a value.
 void rehearse_write(const Clusters& clusters, const Change& change, const Checkpoint& checkpoint,
                     Function<void(Result<>)> done);
-
-// Passes a key of the copy that is newer than `known`, a revision of the destination. Passes none after an error.
-void find_foreign_write(const Clusters& clusters, client::Revision known,
-                        Function<void(std::optional<std::string>)> done);
 
 }  // namespace witan::mirror

@@ -76,7 +76,10 @@ void Verification::compare() {
   if (comparison_->finished()) return done_(findings_);
   comparison_->step([this](const Result<std::vector<Difference>>& differences) {
     if (!differences) return on_error(differences.error());
-    for (const Difference& difference : *differences) count_difference(difference, most_examples_, findings_);
+    for (const Difference& difference : *differences) {
+      count_difference(difference, most_examples_, findings_);
+      if (observer_) observer_(difference);
+    }
     findings_.keys = *comparison_->source().keys;
     report(fmt::format("compared {} keys so far", findings_.keys));
     compare();

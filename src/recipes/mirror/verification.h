@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "foundation/base/guard.h"
@@ -48,6 +49,10 @@ class Verification {
                std::optional<Comparison::Revisions> revisions = std::nullopt,
                size_t most_examples = Findings::kMostExamples);
 
+  // Passes each difference to `observer`, in the order of the keys. Requires `revisions`, so that no difference
+  // repeats.
+  void observe(Function<void(const Difference&)> observer) { observer_ = std::move(observer); }
+
  private:
   // Reads the checkpoint and the revision of the source.
   void read_state();
@@ -62,6 +67,7 @@ class Verification {
 
   const Clusters clusters_;
   Function<void(Result<Findings>)> done_;
+  Function<void(const Difference&)> observer_;
   const Logger log_;
   const size_t most_examples_;
   int attempt_ = 1;

@@ -471,6 +471,13 @@ constexpr Condition kConditions[] = {
      .sentence = "copies whose mirror fails: {count}",
      .advice = "the mirror's log has the reason, and `witan get --prefix /witan/mirrors/` names the copy",
      .alert = kProcessFails},
+    {.name = "mirror_conflicts",
+     .sight = AnyMember,
+     .rule = [](const ClusterStatus& cluster) { return rules::counted(cluster, "mirror conflicts"); },
+     .sentence = "values that a mirror has set aside, because its source lacks them: {count}",
+     .advice =
+         "list them with `witan mirror --conflicts`, and apply or drop them; see docs/operate/mirror.md#conflicts",
+     .alert = kProcessFails},
 
     // ---- Lasting warnings of a member's log
     {.name = "log_lost",

@@ -259,6 +259,7 @@ void read_metrics(const MetricsAnswer& answer, MemberStatus& status) {
   for (const Sample& one : samples_of(page, "witan_lasting_warning")) status.lasting_warnings.insert(one.label("name"));
   for (const Sample& some : samples_of(page, "witan_processes"))
     status.counts[some.label("kind") + ' ' + some.label("state")] = static_cast<int64_t>(some.value);
+  status.counts["mirror conflicts"] = whole_metric(page, "witan_copy_conflicts").value_or(0);
   read_resources(page, status);
   read_security(answer, status);
   read_membership(page, status);

@@ -647,6 +647,17 @@ def proxy_fails_and_ends(bed):
     web.witan("consul", "services", "register", "web.hcl")
 
 
+@scenario("mirror_conflicts")
+def application_writes_to_a_copy(bed):
+    bed.start(1)
+    mirror = f"witan mirror /config/ --to-prefix /copy/ --to-context {bed.operator.context}"
+    bed.operator.run(f"witan put /config/x 1 && {mirror} --once")
+    yield ()
+    bed.operator.run(f"witan put /copy/x own && witan put /config/x 2 && {mirror} --once")
+    yield "mirror_conflicts"
+    bed.operator.run(f"{mirror} --conflicts --drop")
+
+
 @scenario("archiver_warns", "archiver_silent", "mirror_warns", "mirror_silent")
 def archiver_and_mirror_fail_and_end(bed):
     bed.start(1)

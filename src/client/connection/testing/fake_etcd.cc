@@ -392,6 +392,9 @@ FakeEtcd::Reply FakeEtcd::execute(std::string_view method, std::string_view requ
   Reply reply;
   if (denied_.contains(method)) return {wire::GrpcStatus::PermissionDenied, "etcdserver: permission denied"};
   if (method == "Explain") return {wire::GrpcStatus::Unimplemented, "unknown service witan.Access"};
+  if (method == "FindAcl" || method == "Promote") {
+    return {wire::GrpcStatus::Unimplemented, "unknown service witan.Mirrors"};
+  }
   if (method == "Authenticate") return authenticate(parse<AuthenticateRequest>(request));
   if (method == "Range") {
     const auto read = parse<RangeRequest>(request);
@@ -427,6 +430,9 @@ FakeEtcd::Reply FakeEtcd::execute(std::string_view method, std::string_view requ
     return grant(parse<LeaseGrantRequest>(request));
   } else if (method == "LeaseKeepAlive") {
     reply.bytes = encode(keep_alive(parse<LeaseKeepAliveRequest>(request)));
+  } else if (method == "LeaseTimeToLive") {
+    const auto lease = leases_.find(parse<LeaseRevokeRequest>(request).id);  // a message with only the id
+    if (lease != leases_.end()) FieldWriter(reply.bytes).sint(4, lease->second.ttl);
   } else if (method == "LeaseRevoke") {
     const auto revoke = parse<LeaseRevokeRequest>(request);
     if (!leases_.contains(revoke.id)) return {wire::GrpcStatus::NotFound, "etcdserver: requested lease not found"};

@@ -228,6 +228,11 @@ void ClientQueries::lease_holders(ClientId client, const std::vector<store::Leas
 void ClientQueries::lease_time(ClientId client, const Asker& asker, store::LeaseId lease, bool with_keys,
                                Reply<Answer<LeaseTime>> done) {
   auto on_time = [this, client, asker, lease, with_keys, done = std::move(done)](Answer<LeaseTime> time) mutable {
+    // A ZooKeeper session is not found as a lease, but a mirror needs its timeout.
+    if (time && !time->found) {
+      const std::optional<store::LeaseInfo> session = state_.store().lease(lease);
+      if (session && session->kind == store::LeaseKind::ZooKeeper) time->granted_ms = session->ttl_ms;
+    }
     if (!time || !time->found || !with_keys) return answer(client, std::move(done), std::move(time));
     const size_t bytes = state_.store().lease(lease).value_or(store::LeaseInfo()).keys * kBytesOfListedRow;
     when_reserved(client, asker, bytes, std::move(done),

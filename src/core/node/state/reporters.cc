@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/auth/rights.h"
 #include "foundation/env/process_metric.h"
 #include "foundation/wire/report_keys.h"
 
@@ -23,10 +24,8 @@ struct ReportFolder {
 };
 
 // A restored cluster has the keys of its predecessor, whose processes it does not expect.
-env::TroubledProcesses count_in(const store::Store& store, std::string_view prefix, const std::string& cluster) {
-  std::string end(prefix);
-  ++end.back();
-  const auto found = store.range({.range = {prefix, end}, .limit = kMostReportKeys});
+env::TroubledProcesses count_in(const store::Store& store, store::KeyRangeView keys, const std::string& cluster) {
+  const auto found = store.range({.range = keys, .limit = kMostReportKeys});
   if (!found) return {};
   std::map<std::string_view, ReportFolder> folders;
   for (const store::KeyVersion& item : found->items) {
@@ -55,8 +54,16 @@ env::TroubledProcesses count_in(const store::Store& store, std::string_view pref
 
 void measure_reporters(env::MetricPage& page, const store::Store& store, uint64_t cluster_id) {
   const std::string cluster = fmt::format("{:x} ", cluster_id);
-  env::add_processes(page, "archiver", count_in(store, wire::kArchiverFolders, cluster));
-  env::add_processes(page, "mirror", count_in(store, wire::kMirrorFolders, cluster));
+  const std::string archivers_end = auth::end_of_prefix(wire::kArchiverFolders);
+  const std::string conflicts_end = auth::end_of_prefix(wire::kMirrorConflicts);
+  const std::string mirrors_end = auth::end_of_prefix(wire::kMirrorFolders);
+  env::add_processes(page, "archiver", count_in(store, {wire::kArchiverFolders, archivers_end}, cluster));
+  env::add_processes(page, "mirror", count_in(store, {conflicts_end, mirrors_end}, cluster));
+
+  constexpr env::Metric kConflicts{"witan_copy_conflicts", env::MetricKind::Gauge,
+                                   "Values of other clients that mirrors have set aside in this cluster."};
+  const auto conflicts = store.range({.range = {wire::kMirrorConflicts, conflicts_end}, .count_only = true});
+  page.add(kConflicts, conflicts ? static_cast<double>(conflicts->count) : 0);
 }
 
 }  // namespace witan::node

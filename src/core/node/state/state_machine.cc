@@ -197,7 +197,15 @@ void StateMachine::on_restore_step(const store::RestoreStep& step, store::Revisi
   // The view comes first, so that a loop knows the skipped revisions when its own revision passes them.
   announce_view();
   const bool has_jumped = step.kind != store::RestoreStep::Kind::EndLeases && store_->revision() > before;
-  if (has_jumped) subscribers_.skip_changes(before, store_->revision());
+  if (has_jumped && step.kind == store::RestoreStep::Kind::Promote) {
+    // A gap would close the ZooKeeper connections that have watches. So the loops get an empty batch, as the history
+    // does.
+    auto batch = std::make_shared<store::ChangeBatch>();
+    batch->revision = store_->revision();
+    subscribers_.deliver_changes(std::move(batch));
+  } else if (has_jumped) {
+    subscribers_.skip_changes(before, store_->revision());
+  }
   report_ready();
 }
 

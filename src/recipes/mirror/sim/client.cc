@@ -15,6 +15,7 @@
 #include "recipes/mirror/mirror.h"
 #include "recipes/mirror/sim/failovers.h"
 #include "recipes/mirror/sim/record.h"
+#include "recipes/mirror/sim/split_brain.h"
 #include "recipes/mirror/verification.h"
 #include "simulation/sim/workload.h"
 
@@ -47,9 +48,12 @@ class MirrorClient final : public Workload {
     replace_mirror();
     write_later();
     verify_later();
-    if (context_.plan.seed % 2 != 0) return;
+    if (context_.plan.seed % 2 != 0) {
+      split_brain_.emplace(*source_, *destination_, record_, name_, rng_.fork("split brain"));
+      return act_later(*split_brain_);
+    }
     failovers_.emplace(*source_, *destination_, record_, [this] { return now(); }, rng_.fork("failovers"));
-    fail_over_later();
+    act_later(*failovers_);
   }
   void reconnect() override { rng_.chance(1, 2) ? channel_.reconnect() : source_channel_.reconnect(); }
   std::string unfinished(const verify::Truth& truth) const override {
@@ -104,11 +108,12 @@ class MirrorClient final : public Workload {
     record_.counts["comparisons of mirrors"] += mirror_->progress().comparisons;
   }
 
-  void fail_over_later() {
-    later(milliseconds(10), milliseconds(400), [this] {
-      if (stopping_) return failovers_->stop();
-      failovers_->act();
-      fail_over_later();
+  template <class Actor>
+  void act_later(Actor& actor) {
+    later(milliseconds(10), milliseconds(400), [this, &actor] {
+      if (stopping_) return actor.stop();
+      actor.act();
+      act_later(actor);
     });
   }
 
@@ -172,7 +177,8 @@ class MirrorClient final : public Workload {
   std::optional<client::Api> destination_;  // uses channel_
   std::optional<mirror::Mirror> mirror_;
   std::optional<mirror::Verification> verification_;
-  std::optional<Failovers> failovers_;  // in every second world
+  std::optional<Failovers> failovers_;     // in every second world
+  std::optional<SplitBrain> split_brain_;  // in the others
   bool writing_ = false;
   int writes_ = 0;
 };

@@ -6,6 +6,7 @@
 
 #include "recipes/mirror/verify/copies.h"
 #include "recipes/mirror/verify/promotions.h"
+#include "recipes/mirror/verify/writes.h"
 #include "simulation/sim/recipe_history.h"
 
 namespace witan::sim {
@@ -18,7 +19,8 @@ struct MirrorRecord final : RecipeHistory {
 
   verify::MirrorHistory history;
   verify::FailoverHistory failovers;
-  int64_t acknowledged = 0;  // the revision of the last change of the source that a writer knows
+  verify::WriteHistory writes;  // its first side is the present source
+  int64_t acknowledged = 0;     // the revision of the last change of the source that a writer knows
 };
 
 }  // namespace witan::sim

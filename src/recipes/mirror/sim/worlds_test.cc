@@ -29,4 +29,14 @@ TEST(Mirror, APromotionProtectsItsKeysFromMirrorsOfAnyPrefix) {
   EXPECT_GT(promotions, 0u);
 }
 
+TEST(Mirror, NoValueOfAnApplicationIsDestroyed) {
+  uint64_t conflicts = 0;
+  for (const uint64_t seed : {5, 7}) {
+    Verdict verdict = World(draw_recipe_plan(seed, Recipe::Mirror)).run();
+    for (const verify::Violation& violation : verdict.violations) ADD_FAILURE() << verify::describe(violation);
+    conflicts += verdict.counts["values set aside"];
+  }
+  EXPECT_GT(conflicts, 0u);
+}
+
 }  // namespace witan::sim::mirror_test

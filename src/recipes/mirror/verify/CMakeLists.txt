@@ -1,1 +1,1 @@
-witan_part(SOURCES copies.cc promotions.cc HEADERS copies.h promotions.h TESTS copies_test.cc)
+witan_part(SOURCES copies.cc promotions.cc writes.cc HEADERS copies.h promotions.h writes.h TESTS copies_test.cc)

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "recipes/mirror/verify/promotions.h"
+#include "recipes/mirror/verify/writes.h"
 #include "simulation/verify/testing/helpers.h"
 
 namespace witan::verify::copies_test {
@@ -102,6 +103,18 @@ TEST_F(MirrorChecker, RejectsAWriteToAPromotedCopyUnlessADemotionRuns) {
   EXPECT_EQ(check_promotions(truth_, failovers).size(), 1u);
   failovers.demotions.push_back({.begun = at_ms(4)});
   EXPECT_ACCEPTED(check_promotions(truth_, failovers));
+}
+
+TEST_F(MirrorChecker, RejectsTheLossOfAValueThatIsNeitherSetAsideNorCopied) {
+  WriteHistory writes{.sides = {"s/", "c/"}, .conflicts = "!", .mirror_revisions = {6, 7, 9}};
+  write({{"c/a", "kept"}});
+  write({{"!c/a@written", "kept"}});
+  write({{"c/a", "2"}});
+  write({{"s/a", "back"}});
+  EXPECT_ACCEPTED(check_writes(truth_, writes));
+  write({{"c/a", "lost"}});
+  write({{"c/a", "3"}});
+  EXPECT_BROKEN(check_writes(truth_, writes), "kept");
 }
 
 }  // namespace witan::verify::copies_test
