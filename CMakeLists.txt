@@ -1,7 +1,7 @@
 cmake_minimum_required(VERSION 4.4)
 set(WITAN_PARENT_VERSION "${CMAKE_PROJECT_VERSION}") # for cmake/subproject.cmake
 
-project(witan VERSION 0.6.0 LANGUAGES CXX)
+project(witan VERSION 0.7.0 LANGUAGES CXX)
 
 if(NOT PROJECT_IS_TOP_LEVEL)
   include(cmake/subproject.cmake)

@@ -49,7 +49,7 @@ ACCESS_THREADS = "7"  # the default on eight cores
 
 YEARS = 10
 YEARS_AT_ONCE = project.JOBS  # a year keeps more than half a core busy, and must resume within a fixed time
-RELEASE_BEFORE_YEAR = "b60b2c2"
+RELEASE_BEFORE_YEAR = max(RELEASES, key=RELEASES.get)
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

@@ -1,5 +1,5 @@
 apiVersion: v2
 name: witan
 description: One replicated tree for the clients of etcd, ZooKeeper and Consul
-version: 0.6.0
-appVersion: "0.6.0"
+version: 0.7.0
+appVersion: "0.7.0"

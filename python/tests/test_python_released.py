@@ -14,6 +14,7 @@ from library_package import run
     ("0.3.0", "released_python.py"),
     ("0.4.0", "released_python_0_4.py"),
     ("0.5.0", "released_python_0_5.py"),
+    ("0.6.0", "released_python_0_6.py"),
 ])
 def test_released_python_program_passes(tmp_path, version, program):
     """Together, the programs use each public class and function."""

@@ -78,7 +78,7 @@ from witan.streams import Stream
 from witan.task_records import SubmittedTask, TaskCounts, TaskInfo, TaskListing, TaskSchedule, TaskSpec, WorkerInfo
 from witan.tasks import TaskQueue
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 
 __all__ = [
     "Async", "AsyncClient", "Barrier", "BaseClient", "Blocking", "Cache", "Change", "Client", "ClosedError", "Config",

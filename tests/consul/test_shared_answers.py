@@ -17,7 +17,7 @@ from earlier import releases
 from waiting import eventually
 
 INSTANCES = 120
-RELEASES = ("2863532", "b60b2c2")
+RELEASES = ("2863532", "b60b2c2", "d02d009")
 RULES = 'service_prefix "" {{ policy = "read" }}\nnode_prefix "{}" {{ policy = "read" }}'
 
 

@@ -12,7 +12,7 @@ from earlier import released_library, releases
 from library_package import run
 
 RELEASED = library_package.TESTS / "released"
-WITH_RECIPES = ("d5b3b0e", "edab25c", "2863532", "b60b2c2")  # the releases with a folder of headers, symbols and keys
+WITH_HEADERS = ("d5b3b0e", "edab25c", "2863532", "b60b2c2")  # the releases with a folder of their headers
 
 
 @pytest.mark.parametrize("headers, standard", [
@@ -44,13 +44,13 @@ def compiled(folder, headers, source):
 
 
 @pytest.mark.parametrize(
-    "headers", [*harness.in_long_run(*WITH_RECIPES[:1]), *releases.in_upgrade_run(*WITH_RECIPES[1:]), "new"])
+    "headers", [*harness.in_long_run(*WITH_HEADERS[:1]), *releases.in_upgrade_run(*WITH_HEADERS[1:]), "new"])
 def test_released_recipes_pass_and_keep_their_keys(make_cluster, tmp_path, headers):
     prefix, program = compiled(tmp_path, headers, "released_recipes.cc")
     server = make_cluster()[0]
     run(program, server.endpoint)
     symbols, keys = released_library.symbols(prefix), released_library.key_forms(server)
-    for release in WITH_RECIPES:
+    for release in releases.with_file("library.json"):
         recorded = json.loads((RELEASED / f"{release}-library.json").read_text())
         assert set(recorded["symbols"]) - symbols == set(), release
         assert set(recorded["keys"]) - keys == set(), release
@@ -69,16 +69,22 @@ def test_released_program_that_keeps_trying_and_outlasts_hangs_passes(make_clust
 
 
 @pytest.mark.long
+def test_released_program_with_samples_and_callbacks_passes(make_cluster, tmp_path):
+    _, program = compiled(tmp_path, "new", "released_0_6.cc")
+    run(program, make_cluster()[0].endpoint, cwd=tmp_path, env=os.environ | {"WITAN_BIN": harness.require_witan()})
+
+
+@pytest.mark.long
 def test_released_classes_keep_their_layout():
     present = released_library.layouts(harness.REPOSITORY / "include")
-    for release in WITH_RECIPES:
+    for release in WITH_HEADERS:
         released = released_library.layouts(RELEASED / release / "include")
         assert "witan::PlacementSpec" in released
         assert {name: present.get(name) for name in released} == released, release
 
 
 @pytest.mark.parametrize(
-    "version, found", [("0.1", 1), ("0.2", 1), ("0.3", 1), ("0.4", 1), ("0.5", 1), ("0.1.0", 1), ("0.999", 0)])
+    "version, found", [*((f"0.{minor}", 1) for minor in range(1, 7)), ("0.1.0", 1), ("0.999", 0)])
 def test_find_package_accepts_released_versions(tmp_path, version, found):
     library_package.install(tmp_path / "prefix")
     (tmp_path / "CMakeLists.txt").write_text(f"""

@@ -71,16 +71,16 @@ on_etcd_in_ci = pytest.mark.parametrize("recipe_host", ["shop", *in_long_run("re
 
 
 class Port:
-    """A loopback port that the kernel chooses. The port stays reserved while servers start and stop on it.
+    """A loopback port, by default one that the kernel chooses. The port stays reserved while servers start and stop.
 
     The socket stays bound but does not listen. With SO_REUSEADDR on both sockets, a server can still listen on the
     port, but the kernel assigns the port neither to another bind(0) nor to an outgoing connection.
     """
 
-    def __init__(self):
+    def __init__(self, number=0):
         self._socket = socket.socket()
         self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        self._socket.bind(("127.0.0.1", 0))
+        self._socket.bind(("127.0.0.1", number))
         self.number = self._socket.getsockname()[1]
         self.address = f"127.0.0.1:{self.number}"
 

@@ -13,7 +13,7 @@ from waiting import eventually
 pytestmark = [pytest.mark.accept, pytest.mark.released]
 
 
-@pytest.mark.parametrize("release", ["2863532", "b60b2c2"])
+@pytest.mark.parametrize("release", ["2863532", "b60b2c2", "d02d009"])
 def test_cluster_goes_back_with_its_data_before_the_level_rises_and_by_a_restore_afterwards(machine_network, release):
     released_level = releases.LEVELS[release]
     cluster = Recommended(machine_network, 3, start=False)

@@ -10,6 +10,7 @@ import consul_server
 import harness
 import zk_client as zk
 from clients.commands import run_witan
+from clusters import sites
 from earlier import released_state as state
 from earlier import random_commands, releases, replay
 from scenes import access
@@ -45,6 +46,25 @@ def check_registry_behaves(member, part):
     eventually(lambda: member.get(f"/v1/kv/{part}/timed").status == 404)
 
 
+def check_shows(member, recorded, skipped=()):
+    dump = state.dump(member, recorded["facts"])
+    for name, expected in recorded["dump"].items():
+        shown = state.without_new_fields(dump[name], expected) if name in state.CONSUL_READS else dump[name]
+        assert name in skipped or shown == expected, name
+
+
+def check_behaves(member, facts):
+    for part, session in facts["sessions"].items():
+        check_znodes_behave(member, part, *session)
+        if facts["consul"]:
+            check_registry_behaves(member, part)
+
+
+def newest_in_short_run(suffix):
+    *older, newest = releases.with_file(suffix)
+    return [*harness.in_long_run(*older), newest]
+
+
 @each_release
 @pytest.mark.parametrize("kind", ["killed", *harness.in_variants_run("stopped"), *harness.in_long_run("backup")])
 def test_released_data_opens_whole(member, release, kind):
@@ -57,14 +77,29 @@ def test_released_data_opens_whole(member, release, kind):
         member.kill()
         member.run(None, "--snapshot-entries=20").wait_ready()
         assert member.level() == releases.NEWEST_LEVEL
-        dump = state.dump(member, recorded["facts"])
-        for name, expected in recorded["dump"].items():
-            shown = state.without_new_fields(dump[name], expected) if name in state.CONSUL_READS else dump[name]
-            assert shown == expected
-    for part, session in recorded["facts"]["sessions"].items():
-        check_znodes_behave(member, part, *session)
-        if recorded["facts"]["consul"]:
-            check_registry_behaves(member, part)
+        check_shows(member, recorded)
+    check_behaves(member, recorded["facts"])
+
+
+@pytest.mark.parametrize("release", newest_in_short_run("cluster.tar.xz"))
+def test_stopped_cluster_opens_whole_and_its_last_member_catches_up(tmp_path, release):
+    """n1 and n3 start first, so the quorum needs the member that is behind. Only n2 has a snapshot."""
+    with sites.alone(), releases.members(3, tmp_path, *state.FLAGS, kind=releases.FixedMember) as cluster:
+        releases.unpack(f"{release}-cluster", tmp_path)
+        recorded = json.loads((tmp_path / "expected.json").read_text())
+        first, second, behind = cluster
+        behind.run(None)
+        first.run(None).wait_ready()
+        check_shows(behind.wait_ready(), recorded, skipped=["agent/services"])
+        check_shows(second.run(None).wait_ready(), recorded, skipped=["agent/services"])
+        eventually(lambda: all(member.level() == releases.NEWEST_LEVEL for member in cluster))
+        check_shows(first, recorded)
+        check_behaves(first, recorded["facts"])
+        lease = state.ctl(behind, "lease", "grant", 600)["ID"]
+        revision = state.ctl(behind, "put", "last", "y", "--lease", f"{lease:x}")["header"]["revision"]
+        for member in cluster:
+            (last,) = state.ctl(member, "get", "last")["kvs"]
+            assert (last["mod_revision"], last["lease"]) == (revision, lease), member.name
 
 
 @each_release
@@ -83,12 +118,22 @@ def test_released_data_can_be_secured(member, release):
         assert callers.of("root").prefix(b"/").count > 1
 
 
-@each_release
+@pytest.mark.parametrize("release", releases.with_file("log.tar.xz"))
 def test_recorded_log_gives_the_released_state(tmp_path, release):
     releases.unpack(f"{release}-log", tmp_path)
     commands = [bytes.fromhex(line) for line in (tmp_path / "commands").read_text().split()]
     equal = replay.state_after(commands, tmp_path, None) == (tmp_path / "state").read_bytes()
     assert equal, "new behaviour of apply needs a new feature level (src/core/store/feature_level.h)"
+
+
+@pytest.mark.parametrize("release", newest_in_short_run("seeds.json"))
+@pytest.mark.parametrize("seeds", [slice(1), *harness.in_variants_run(slice(1, None))], ids=["first", "others"])
+def test_logs_of_recorded_seeds_give_the_released_state(tmp_path, release, seeds):
+    for seed, recorded in list(json.loads((releases.FILES / f"{release}-seeds.json").read_text()).items())[seeds]:
+        commands = random_commands.Commands(int(seed), releases.LEVELS[release]).encoded()
+        found = replay.digests(commands, tmp_path, None)
+        assert found["log"] == recorded["log"], "random_commands.py must keep the commands of a released level"
+        assert found["state"] == recorded["state"], f"seed {seed}: new behaviour of apply needs a new feature level"
 
 
 @each_release

@@ -7,23 +7,19 @@ from backups that name their cluster, and from an adopted member. All keys and p
 """
 
 import contextlib
-import http.client
 import json
 import pathlib
 import re
-import ssl
-import subprocess
 
 import pytest
 
 import consul_server
-import harness
 import zk_client as zk
 from clients import zookeeper_sasl
 from clients.commands import run_witan, witan
-from clusters import sites
-from earlier import released_state as state
-from earlier import releases
+from earlier import releases, stored_cluster
+from earlier.stored_cluster import (LIMIT_S, address, at, await_reason, call, consul, field, may, only_etcd, output,
+                                    rows, succeeds)
 from foreign import object_store
 from waiting import eventually
 
@@ -31,90 +27,16 @@ RECORDED = json.loads((releases.FILES / "b60b2c2-level12.json").read_text())
 FACTS = RECORDED["facts"]
 FLAGS = "--plain-ports zookeeper --consul-datacenter north --bcrypt-cost 4"
 RESTORE = "--name n1 --restore-founders n1 --hold-writes 1s --restore-from"
-LIMIT_S = 60
-
-
-class Processes(dict):
-    """Commands by name. The output of each is appended to the file NAME.log."""
-
-    def start(self, name, words, *more):
-        with pathlib.Path(f"{name}.log").open("a") as log:
-            self[name] = subprocess.Popen([harness.require_witan(), *words.split(), *more], stdout=log, stderr=log)
-
-    def serve(self, directory, host, flags=""):
-        self.start(directory, f"serve --cluster cluster.secret --data-dir {directory} --dns-listen off {flags} "
-                              f"--cluster-bind {address(host)} --cluster-advertise {address(host)}")
-
-    def kill(self, *names):
-        for name in names or list(self):
-            process = self.pop(name)
-            process.kill()
-            process.wait()
 
 
 @pytest.fixture
 def processes(tmp_path, monkeypatch):
-    """Commands run in the test's folder and home, and in a network of their own, because the addresses are stored."""
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
-    started = Processes()
-    with sites.alone():
+    with stored_cluster.processes_in(tmp_path, monkeypatch) as started:
         yield started
-    started.kill()
-    for log in sorted(tmp_path.glob("*.log")):
-        print(f"{log.name}:\n{log.read_text()[-2000:]}")
 
 
 def unpack(kind):
     releases.unpack(f"b60b2c2-level12-{kind}", ".")
-
-
-def address(host):
-    return f"127.0.0.8{host}"
-
-
-def at(host):
-    return f"--endpoints https://{address(host)}:2379"
-
-
-def only_etcd(ip):
-    others = "--zookeeper-listen off --consul-listen off --dns-listen off"
-    return f"--etcd-listen {ip}:2379 --peer-listen {ip}:2380 {others}"
-
-
-def output(words, code=0):
-    return witan(*words.split(), "--timeout=30s", code=code)
-
-
-def succeeds(words):
-    return run_witan(*words.split()).returncode == 0
-
-
-def rows(words):
-    return [json.loads(line) for line in output(f"{words} --json").splitlines()]
-
-
-def field(grant, name):
-    return re.search(f'(?m)^{name} = "(.*)"', pathlib.Path(f"{grant}.context").read_text())[1]
-
-
-def call(host, port, grant, method, path, body=None, certificate=False):
-    """Sends a request over TLS, with the token or the certificate of the grant."""
-    tls = ssl.create_default_context(cafile="shop.context")
-    if certificate:
-        tls.load_cert_chain(f"{grant}.pem")
-    connection = http.client.HTTPSConnection(address(host), port, timeout=30, context=tls)
-    headers = {} if certificate else {"X-Consul-Token": field(grant, "token")}
-    return consul_server.call_on(connection, method, path, body, headers)
-
-
-def consul(host, grant, path, body=None, certificate=False):
-    return call(host, 8500, grant, "GET" if body is None else "PUT", f"/v1/{path}", body, certificate)
-
-
-def may(host, grant, words, certificate=False):
-    flags = f"--cert {grant}.pem --key {grant}.pem" if certificate else ""
-    return succeeds(f"{words} --context {grant}.context {at(host)} {flags}")
 
 
 def reads_after_sasl(host, grant):
@@ -123,14 +45,6 @@ def reads_after_sasl(host, grant):
         token = zookeeper_sasl.token(field(grant, "user"), field(grant, "password"), nonce)
         return connection.error(zk.sasl(token)) == 0 and connection.error(zk.get_data("/shop")) == 0
     return False
-
-
-def check_shows(host):
-    """Today's answers may have more fields."""
-    for request, expected in RECORDED["dump"].items():
-        is_command = " " in request
-        shown = rows(f"{request} --context fixture {at(host)}") if is_command else consul(host, "boss", request).json
-        assert state.without_new_fields(shown, expected) == expected, request
 
 
 def check_only_current_credentials_work(host):
@@ -171,7 +85,7 @@ def check_opens_with_its_grants(processes, hosts, first_flags):
         eventually(lambda: succeeds("put last y"), LIMIT_S)
         for host in hosts[:2]:
             eventually(lambda host=host: succeeds(f"get last --context fixture {at(host)}"), LIMIT_S)
-            check_shows(host)
+            stored_cluster.check_shows(host, RECORDED["dump"])
     for host in hosts[:2]:
         check_only_current_credentials_work(host)
         check_flags_of_grants(host)
@@ -273,12 +187,6 @@ def test_released_archive_is_restored_and_continued_with_its_highest_lock(
     output(f"{archive} --once --context saver.context")
     assert written & {"lock", "lock.1"} == {"lock.1"}
     check_state_behaves(processes, is_restored=True)
-
-
-def await_reason(host, text):
-    """Waits until the member's probe of readiness has the text."""
-    eventually(lambda: text in consul_server.call(f"{address(host)}:2381", "GET", "/readyz").text, LIMIT_S,
-               ignoring=OSError)
 
 
 @pytest.mark.long

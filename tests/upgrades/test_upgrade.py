@@ -161,7 +161,7 @@ def test_released_member_refuses_a_memory_limit_and_keeps_the_old_quota(tmp_path
         assert witan("quota", "list", endpoints=old) == before
 
 
-@pytest.mark.parametrize("release", [max(releases.LEVELS, key=releases.LEVELS.get)])
+@pytest.mark.parametrize("release", [releases.PREVIOUS])
 def test_upgrade_raises_no_alert(tmp_path, release):
     """Each member counts as down for a minute, and as just started for five."""
     def samples(stopped=None):

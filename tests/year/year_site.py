@@ -27,7 +27,7 @@ from clusters.recommended import Recommended
 from earlier import releases
 from waiting import eventually
 
-RELEASE = "b60b2c2"
+RELEASE = releases.PREVIOUS
 PROGRAMS = pathlib.Path(__file__).parent / "programs"
 PYTHON = f"{sys.executable} -B"
 QUOTA_MIB = 16

@@ -365,7 +365,7 @@ TEST_F(CommandLineTest, PrintsHelpAndVersion) {
     EXPECT_FALSE(invocation.serve.has_value());
     EXPECT_EQ(invocation.exit_code, 0);
   }
-  EXPECT_THAT(run({"version"}).text, ::testing::MatchesRegex("witan 0.6.0\ncommit [0-9a-z]+\nfeature level 13\n"));
+  EXPECT_THAT(run({"version"}).text, ::testing::MatchesRegex("witan 0.7.0\ncommit [0-9a-z]+\nfeature level 14\n"));
   EXPECT_THAT(run({"--help"}).text, AllOf(HasSubstr("serve"), HasSubstr("version"), HasSubstr("etcdctl")));
   const std::string help = run({"serve", "--help"}).text;
   for (const Setting& setting : settings()) EXPECT_THAT(help, HasSubstr("--" + std::string(setting.name)));

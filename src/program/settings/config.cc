@@ -527,9 +527,8 @@ constexpr Setting kSettings[] = {
      set_progress_interval},
     {"max-feature-level", "LEVEL",
      "keeps the cluster's feature level from rising above this one, so that members can go back to the last program: 2 "
-     "when upgrading from a93e439, 4 from 2e35ca0, 6 from 0.2.0, 10 from 0.3.0, 11 from 0.4.0, 12 from 0.5.0 (default: "
-     "the highest "
-     "level of this program)",
+     "when upgrading from a93e439, 4 from 2e35ca0, 6 from 0.2.0, 10 from 0.3.0, 11 from 0.4.0, 12 from 0.5.0, 13 from "
+     "0.6.0 (default: the highest level of this program)",
      [](Config& c, std::string_view t) {
        return store_parsed(parse_number(t, store::kFeatureOfZnodes, store::kFeatureLevel), c.max_feature_level);
      }},

@@ -1,4 +1,7 @@
-"""Random log entries of every kind that a feature level allows, with failing commands, quotas and large leases."""
+"""Random log entries of every kind that a feature level allows, with failing commands, quotas and large leases.
+
+tests/released/ has the digests of the logs of some seeds. So a change must not alter the commands of a released level.
+"""
 
 import random
 
@@ -157,7 +160,8 @@ class Commands:
             return self.quota_change()
         if self.level >= 9 and self.rarely(100):
             histories = {"history": self.rng.randrange(3), "new_history": self.rng.randrange(3)}
-            return {"backup_note": {**histories, "covered_ms": self.rng.randrange(9000)}}
+            note = {**histories, "covered_ms": self.rng.randrange(9000)}
+            return {"backup_note": note | ({"is_download": self.rarely(2)} if self.level >= 13 else {})}
         if self.level >= 9 and self.rarely(15):
             command = {"revert": {"keys": [self.reverted_key(path, 0) for path in self.some_paths()]}}
         if "txn" in command:

@@ -13,11 +13,17 @@ import harness
 
 FILES = harness.REPOSITORY / "tests/released"
 LEVELS = json.loads((FILES / "levels.json").read_text())  # the feature level of each released commit
-NEWEST_LEVEL = 13
+PREVIOUS = max(LEVELS, key=LEVELS.get)
+NEWEST_LEVEL = 14
+
+
+def source(release):
+    """The folder with the files of the released commit, and with its build."""
+    return harness.REPOSITORY / "build" / "released" / release
 
 
 def program(release):
-    path = harness.REPOSITORY / "build" / "released" / release / "build" / "release" / "witan"
+    path = source(release) / "build" / "release" / "witan"
     assert path.exists(), f"there is no {path}; ./dev accept upgrade builds it"
     return str(path)
 
@@ -39,11 +45,19 @@ def recorded(release):
     return found
 
 
+def with_file(suffix):
+    """The releases that have the file RELEASE-`suffix`."""
+    return [release for release in LEVELS if (FILES / f"{release}-{suffix}").exists()]
+
+
 def unpack(name, directory):
     subprocess.run(["tar", "-xJf", FILES / f"{name}.tar.xz", "--warning=no-timestamp", "-C", directory], check=True)
 
 
 def pack(name, directory, *entries):
+    """Makes holes of the unused parts of the log's segments, which tar then leaves out."""
+    for segment in directory.rglob("log/*.log"):
+        subprocess.run(["fallocate", "--dig-holes", segment], check=True)
     command = ["tar", "-cSJf", FILES / f"{name}.tar.xz", "--owner=0", "--group=0", "-C", directory, *entries]
     subprocess.run(command, check=True)
 
@@ -73,10 +87,17 @@ class Member(consul_server.ConsulServer):
         return int(page.split("\nwitan_feature_level ")[1].split()[0])
 
 
+class FixedMember(Member):
+    """Has the same peer address in every run, because a recorded cluster stores it. Use it within sites.alone()."""
+
+    def __init__(self, name, *arguments):
+        super().__init__(name, *arguments, peer_port=harness.Port(23800 + int(name.removeprefix("n"))))
+
+
 @contextlib.contextmanager
-def members(size, directory, *flags):
+def members(size, directory, *flags, kind=Member):
     """Yields a cluster whose members are not started. Deletes their data afterwards."""
-    cluster = harness.Cluster("witan", size, directory, harness.Options(token="witan-cluster", extra=flags), Member)
+    cluster = harness.Cluster("witan", size, directory, harness.Options(token="witan-cluster", extra=flags), kind)
     try:
         yield cluster
     finally:

@@ -1,5 +1,6 @@
 """Lets a program apply given commands as its log, and returns the whole state that results."""
 
+import hashlib
 import struct
 from compression import zstd
 
@@ -48,3 +49,10 @@ def state_after(commands, directory, release, *flags):
         member.run(release, "--snapshot-entries", 1 + len(commands), *flags)
         (snapshot,) = eventually(lambda: list(member.data_dir.glob("snapshots/*.snap")))
         return state_in(snapshot)
+
+
+def digests(commands, directory, release):
+    """The SHA-256 of the log and of the state that results from it. The two would take about 100 KB when compressed."""
+    log = b"".join(varint(len(command)) + command for command in commands)
+    state = state_after(commands, directory, release)
+    return {"log": hashlib.sha256(log).hexdigest(), "state": hashlib.sha256(state).hexdigest()}
