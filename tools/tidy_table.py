@@ -92,7 +92,11 @@ MODULES = {
          *headers(SERVING, "member_keys"), "services/discovery/rows.h", *RECIPE_KEYS),
     ),
     WATCHES: Module((BASE, ENV, WIRE, OS, HTTP), ("services/discovery/filter.h",)),
-    "api/etcd": Module((*API_USES, UNDO, REGISTRY, "services/status"), API_SEES, ("protobuf", "json")),
+    "api/etcd": Module(
+        (*API_USES, UNDO, REGISTRY, "services/status"),
+        (*API_SEES, *headers("core/store", "path")),
+        ("protobuf", "json"),
+    ),
     "api/zookeeper": Module(
         API_USES, (*API_SEES, *headers("core/store", "znode_events", "path")), ("json", "gssapi", "re2")
     ),

@@ -297,7 +297,7 @@ groups:
       - alert: WitanProcessFails
         expr: >-
           max by (job, condition) (witan_condition{job=~"witan.*",
-          condition=~"agent_silent|agent_warns|proxy_silent|proxy_warns|archiver_silent|archiver_warns|mirror_silent|mirror_warns|mirror_conflicts"})
+          condition=~"agent_silent|agent_warns|proxy_silent|proxy_warns|archiver_silent|archiver_warns|mirror_silent|mirror_warns"})
           == 1
         for: 15m
         labels: {severity: warning}

@@ -157,7 +157,7 @@ def test_invalid_utf8_is_rejected_with_file_and_line(command):
 
 
 def test_empty_file_does_not_replace_the_rules_of_a_policy():
-    assert "-rules is empty" in refusal("consul", "acl", "policy", "create", "-name=p", "-rules=@" + write("none", "\n"))
+    assert "-rules is empty" in refusal("consul", "acl", "policy", "create", "-name=p", "-rules=@" + write("e", "\n"))
 
 
 def test_only_the_properties_of_zookeeper_may_be_latin1():

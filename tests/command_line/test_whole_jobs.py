@@ -97,13 +97,13 @@ def test_an_import_that_exceeds_a_quota_writes_nothing(recommended, app):
     entries = [{"key": f"app/many/{number}", "value": b64(b"v" * 10)} for number in range(260)]  # two pages
     (app.folder / "kv.json").write_text(json.dumps(entries))
     set_quota = ("quota", "set", "/consul/app/many/")
-    for flag, limit in (("--bytes", 7_600), ("--memory", 90_000), ("--keys", 259)):
+    for flag, limit in (("--bytes", 7_600), ("--memory", 140_000), ("--keys", 259)):
         recommended.operator.witan(*set_quota, "--bytes", "1MiB", "--memory", "1MiB")
         recommended.operator.witan(*set_quota, flag, limit)
         said = app.witan("consul", "kv", "import", "@kv.json", code=1)
         assert "Nothing was imported" in said and f" {limit} " in said
     assert app.witan("get", "--prefix", "/consul/app/many/") == ""
-    recommended.operator.witan(*set_quota, "--keys", 260, "--bytes", 7_690, "--memory", 100_000)
+    recommended.operator.witan(*set_quota, "--keys", 260, "--bytes", 7_690, "--memory", 150_000)
     for _ in range(2):  # equal entries need no room
         assert app.witan("consul", "kv", "import", "@kv.json").count("Imported") == 260
     assert app.consul("PUT", "/v1/kv-forecast", {"Entries": [{"Key": "other/a"}]}).status == 403

@@ -46,7 +46,7 @@ def test_report_names_the_missing_rights_on_keys(site):
         connection.value(zk.create("/app/private", acls=[zk.Acl(31, "ip", "127.0.0.1")]))
         connection.value(zk.create("/zk"))
         connection.value(zk.get_children("/"))
-    app.get(b"/app/private")
+    assert access.outcome(lambda: app.get(b"/app/private")) != "OK"  # the ACL binds without access control, too
     assert site.findings() == {
         ("user app", "etcd", "write key", "/other\x1b[2J"), ("user app", "etcd", "read key", "/other\x1b[2J"),
         ("user app", "etcd", "read key", "/all/*"), ("user app", "etcd", "root", "Compact"),

@@ -64,30 +64,37 @@ def outputs_in(text):
     return [service for service in SERVICES if f"output of {service}." in text]
 
 
-def rights_of_password(app):
+def rights_in_etcd(app):
     login = {"name": app.field("user"), "password": app.field("password")}
     if app.https(ETCD_PORT, "POST", "/v3/auth/authenticate", login).status != 200:
-        with pytest.raises((AssertionError, zk.Closed)):
-            app.zookeeper()
         return set()
     tried = {}
-    with app.etcd() as etcd, app.zookeeper() as zookeeper:
+    with app.etcd() as etcd:
         for key in KEYS:
-            tried["etcd", "read", key] = attempt(etcd.get, key.encode())
-            tried["etcd", "write", key] = attempt(etcd.put, key.encode())
-            tried["zookeeper", "read", key] = zookeeper.error(zk.get_data(key)) == zk.OK
-            tried["zookeeper", "write", key] = zookeeper.error(zk.set_data(key)) == zk.OK
+            tried["read", key] = attempt(etcd.get, key.encode())
+            tried["write", key] = attempt(etcd.put, key.encode())
         for service in SERVICES:
             instances = f"/witan/services/{service}/"
-            tried["etcd", "discover", service] = attempt(etcd.prefix, instances.encode())
-            tried["etcd", "register", service] = attempt(etcd.delete, f"{instances}{service}@host/a".encode())
-            check = f"/witan/checks/shared/{service}"
-            tried["etcd", "output", service] = outputs_in(str(attempt(etcd.get, check.encode())))
-            tried["zookeeper", "output", service] = zookeeper.error(zk.get_data(check)) == zk.OK
-    return {right for right, is_allowed in tried.items() if is_allowed}
+            tried["discover", service] = attempt(etcd.prefix, instances.encode())
+            tried["register", service] = attempt(etcd.delete, f"{instances}{service}@host/a".encode())
+            tried["output", service] = outputs_in(str(attempt(etcd.get, f"/witan/checks/shared/{service}".encode())))
+    return {("etcd", *right) for right, is_allowed in tried.items() if is_allowed}
 
 
-def rights_of_token(app, sessions):
+def rights_in_zookeeper(app):
+    """The login of a deleted user succeeds, because any name is an identity for ACLs."""
+    requests = {("read", key): zk.get_data(key) for key in KEYS} | {("write", key): zk.set_data(key) for key in KEYS}
+    requests |= {("output", service): zk.get_data(f"/witan/checks/shared/{service}") for service in SERVICES}
+    try:
+        link = app.zookeeper()
+    except AssertionError as error:
+        assert f"error {zk.AUTH_FAILED}" in str(error)
+        return set()
+    with link:
+        return {("zookeeper", *right) for right, request in requests.items() if link.error(request) == zk.OK}
+
+
+def rights_in_consul(app, sessions):
     """`sessions` has the id of a session for "own" and for "foreign", or None."""
     tried = {}
     for key in (key for key in KEYS if key.startswith("/consul/")):
@@ -118,7 +125,7 @@ def foreign_session(recommended):
     return recommended.grant("neighbour", "--sessions").consul("PUT", "/v1/session/create", {}).json["ID"]
 
 
-@pytest.mark.parametrize("seed", [*range(3), *(pytest.param(seed, marks=pytest.mark.accept) for seed in range(3, 40))])
+@pytest.mark.parametrize("seed", [*range(2), *(pytest.param(seed, marks=pytest.mark.accept) for seed in range(2, 40))])
 def test_grant_gives_exactly_the_rights_of_its_flags(recommended, foreign_session, seed):
     operator, rng, name = recommended.operator, random.Random(seed), f"app{seed}"
     contexts, valid, flags, sessions, history = [], [], [], {"own": None, "foreign": foreign_session}, []
@@ -139,7 +146,7 @@ def test_grant_gives_exactly_the_rights_of_its_flags(recommended, foreign_sessio
             contexts[-1].context = file.rename(file.with_suffix(f".{len(contexts)}"))
             valid = [*valid, contexts[-1]]
         for app in contexts:
-            found = rights_of_password(app) | rights_of_token(app, sessions)
+            found = rights_in_etcd(app) | rights_in_zookeeper(app) | rights_in_consul(app, sessions)
             assert found == (rights_of(flags) if app in valid else set()), f"{app.context.name} after {history}"
 
 

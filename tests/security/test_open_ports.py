@@ -1,4 +1,4 @@
-"""What a server without access control offers: nothing to other machines, and no znode that an ACL protects."""
+"""A server without access control serves no other machine, and no znode that an ACL protects."""
 
 import base64
 import json
@@ -43,7 +43,8 @@ def test_other_machines_are_served_only_with_access_control_or_a_flag(machine_ne
     assert REFUSED in server.log() and "agent" not in server.run(f"curl -s {server.address}:8500/v1/catalog/nodes")
     agent.stop()
 
-    server.run(f"echo secret > password; witan auth user add root --password-file password {at}; witan auth enable {at}")
+    server.run(f"echo secret > password; witan auth user add root --password-file password {at}")
+    server.run(f"witan auth enable {at}")
     for _ in range(2):  # also after a restart
         assert answering_ports(remote, server) == all_ports
         assert "--insecure-clients" in remote.run(f"witan auth disable {at} --user root:secret", 1)
@@ -146,7 +147,7 @@ def test_acl_of_a_znode_binds_all_ports_without_access_control(machine_network):
     owner.delete("/consul/secret")
     past = f"etcdctl get /consul/secret --rev {created}"
     assert "permission denied" in server.run(past, 1)
-    assert "permission denied" in server.run(f"etcdctl watch /consul/secret --rev {created}", None)
+    assert "canceled by the server" in server.run(f"etcdctl watch /consul/secret --rev {created}", None)
     undo = f"witan undo /consul/secret --to {created} --yes"
     server.run(undo, 1)
     server.run("witan backup backup.db; echo secret > password; witan auth user add root --password-file password")
@@ -162,7 +163,8 @@ def test_member_with_the_certificate_of_another_host_is_rejected(machine_network
     authority = certificates.Authority(machine_network.folder / "certs", (f"n1={member.address}", "web=10.9.0.99"))
 
     def flags(machine):
-        return f"--name {machine.name} --peer-listen {machine.address}:2380 {' '.join(authority.peer_flags(machine.name))}"
+        files = " ".join(authority.peer_flags(machine.name))
+        return f"--name {machine.name} --peer-listen {machine.address}:2380 {files}"
 
     member.start(f"witan serve {flags(member)}")
     member.logs(READY)

@@ -63,7 +63,7 @@ def test_only_member_certificates_join(authority, tmp_path):
         stack.callback(cluster.dispose)
         first, second = cluster.servers
         for name, expected in (("alice", "certificate purpose"), ("n3", "none of the allowed names")):
-            restart(second, *authority.peer_flags(name))
+            restart(second, *authority.peer_flags(name), "--peer-cert-allowed-cn", "n1")
             restart(first, *authority.peer_flags("n1"), "--peer-cert-allowed-cn", "n2,alice")
             assert first.output.wait_for(expected, WAIT_S)
             assert first.ready_line not in first.output.text()

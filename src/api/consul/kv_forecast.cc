@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "api/consul/routes.h"
+#include "core/store/accounting.h"
 #include "foundation/base/crc32c.h"
 #include "foundation/base/text.h"
 
@@ -39,7 +40,7 @@ int64_t moderate_number(const wire::Json& number) {
 }
 
 // Judges the entries one by one, as the import writes them. So a later entry that shrinks makes no room for an earlier
-// one. The few bytes of an entry's flags are not counted.
+// one. Keys and bytes are exact. The memory lacks the flags of entries and the directories of new folders.
 Result<> add_forecast_entry(const wire::Json& entry, const Clearance& clearance, const View& view,
                             std::vector<PrefixForecast>& prefixes) {
   const std::string name = entry["Key"].text();
@@ -57,6 +58,7 @@ Result<> add_forecast_entry(const wire::Json& entry, const Clearance& clearance,
     store::QuotaGrowth growth;
     prefix.quota.count_key(key, size, 1, growth);
     growth.written = growth.present;
+    if (present == nullptr && prefix.quota.counts_memory_of(key)) growth.written += store::charge_of_creation(key);
     if (present != nullptr) prefix.quota.count_key(key, present->size(), -1, growth);
     const store::QuotaResource full = prefix.quota.exceeded_by(growth, store::QuotaRoom::Limit);
     if (full != store::QuotaResource::None)

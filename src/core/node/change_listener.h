@@ -47,7 +47,7 @@ struct SessionNews {
 class ChangeListener {
  public:
   virtual ~ChangeListener() = default;
-  // Revisions come in order, each once. They are contiguous except across a gap.
+  // Revisions come in order, each once. They are contiguous except across a gap or a promotion (core B7).
   virtual void on_changes(std::span<const store::ChangeBatchPtr> batches) = 0;
   // May replace on_changes() if no batch has a key or a znode in the present ranges of StateClient::wake_for().
   virtual void on_unwatched_changes(std::span<const store::ChangeBatchPtr> batches) { on_changes(batches); }

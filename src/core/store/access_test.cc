@@ -250,8 +250,25 @@ TEST_F(StoreAccess, TheAclOfAZnodeBindsOtherApisExceptRoot) {
   EXPECT_FALSE(denied(kBob, Txn{}, {.needs = {{Resource::Entry, Verb::Read, "b", true, "/app/"}}}));
   EXPECT_EQ(query(kBob, ZnodeQuery::Data, "/app/a"), Reason::PermissionDenied);
   EXPECT_EQ(query(kAdmin, ZnodeQuery::Data, "/app/a"), Reason::None);
+}
+
+TEST_F(StoreAccess, TheAclOfAZnodeBindsWithoutAccessControlFromItsLevelOn) {
+  put("/app");
+  const std::string acl = acl_for("alice", perm::kAll);
+  EXPECT_EQ(znode(kAlice, CreateZnode{.path = "/app/a", .acl = acl}), Reason::None);
   change([](auth::Change& c) { c.put.settings.enabled = false; });
-  EXPECT_FALSE(denied(kBob, Put{"/app/a"}));
+  const Body bodies[] = {Range{{"/app", "/app0"}}, Txn{.compares = {{key("/app/a")}}}, Put{"/app/a"}};
+  for (const Body& body : bodies) EXPECT_FALSE(denied("", body)) << body.index();
+  store.apply(store.applied_index() + 1, {.header = {.feature_level = kFeatureOfBindingAcls}}, false);
+  for (const Body& body : bodies) {
+    EXPECT_TRUE(denied("", body)) << body.index();
+    EXPECT_TRUE(denied(kAdmin, body)) << body.index();
+    EXPECT_FALSE(denied(auth::kMemberSubject, body)) << body.index();
+  }
+  EXPECT_FALSE(denied("", Put{"/app/b"}));
+  change([](auth::Change& c) { c.put.settings.trial = true; });
+  EXPECT_TRUE(denied(kBob, Put{"/app/a"}));
+  EXPECT_FALSE(denied(kAdmin, Put{"/app/a"}));
 }
 
 TEST_F(StoreAccess, OnlyACountOfNoKeysNeedsNoRight) {

@@ -127,7 +127,7 @@ TEST(RestoreStep, PromoteNeedsOnlyTheRightToWriteItsKey) {
   const Blob tables = auth::encode(change);
   t.must(AccessChange{tables});
   const auto refusal = [&t](const RestoreStep& step) {
-    const Header header{.origin = {.member = MemberId(1)}, .stamp = {kNowMs}, .principals = {"user:0:mirror"}};
+    const Header header{.stamp = {kNowMs}, .origin = {.member = MemberId(1)}, .principals = {"user:0:mirror"}};
     const Blob bytes = encode(Command{header, step});
     return t.store.apply(t.store.applied_index() + 1, decode(bytes).value(), true).reply.failure.reason;
   };

@@ -122,6 +122,8 @@ constexpr std::array kBugs = {
             "A mirror stores a revision of its source without a proof that all earlier changes were copied."},
     BugInfo{Bug::PromotionOfExactPrefix, "promotion-of-exact-prefix",
             "A promotion does not stop the mirrors of a wider or a narrower prefix."},
+    BugInfo{Bug::MirrorReplacesForeignWrites, "mirror-replaces-foreign-writes",
+            "A mirror changes a key of its copy without a check whether another client has written that key."},
     BugInfo{Bug::AgentTakesRefusalForOutage, "agent-takes-refusal-for-outage",
             "An agent keeps the answers of a token that a member has refused."},
     BugInfo{Bug::ProxyTakesRefusalForOutage, "proxy-takes-refusal-for-outage",

@@ -72,6 +72,7 @@ enum class Bug : uint8_t {
   LeaversFreeze,
   CheckpointAheadOfCopy,
   PromotionOfExactPrefix,
+  MirrorReplacesForeignWrites,
   AgentTakesRefusalForOutage,
   ProxyTakesRefusalForOutage,
   RoleLinkedByName,

@@ -31,7 +31,7 @@ class JsonDocument {
  public:
   enum class UnknownFields : uint8_t { Ignore, Refuse };
 
-  // Nesting deeper than 32 is an error. In a string, a byte that is not UTF-8 and half a surrogate pair become U+FFFD.
+  // Nesting deeper than 32 is an error. Bytes that are not UTF-8 and half a surrogate pair are errors, too.
   explicit JsonDocument(std::string_view text, UnknownFields unknown = UnknownFields::Ignore);
   ~JsonDocument();
 

@@ -233,12 +233,13 @@ TEST_F(CommandLineTest, AReachablePeerPortNeedsAKeyOrInsecurePeers) {
   EXPECT_THAT(refusal({"--peer-listen", "n1.example.net:1"}), HasSubstr("--cluster-key-file"));
 }
 
-TEST_F(CommandLineTest, AReachableClientPortCausesAWarning) {
-  EXPECT_THAT(config({}).warnings, IsEmpty());
-  const std::vector<std::string> open = {"--etcd-listen",      "0.0.0.0:2379", "--etcd-advertise",      "h:2379",
-                                         "--zookeeper-listen", "0.0.0.0:2181", "--zookeeper-advertise", "h:2181"};
-  EXPECT_THAT(config(open).warnings,
-              ElementsAre(HasSubstr("etcd's port 0.0.0.0:2379"), HasSubstr("ZooKeeper's port 0.0.0.0:2181")));
+TEST_F(CommandLineTest, AReachableClientPortNeedsAccessControlOrAFlag) {
+  EXPECT_THAT(config({}).guarded_ports, IsEmpty());
+  std::vector<std::string> open = {"--etcd-listen",      "0.0.0.0:2379", "--etcd-advertise",      "h:2379",
+                                   "--zookeeper-listen", "0.0.0.0:2181", "--zookeeper-advertise", "h:2181"};
+  EXPECT_THAT(config(open).guarded_ports, ElementsAre(config::ClientPort::Etcd, config::ClientPort::ZooKeeper));
+  open.emplace_back("--insecure-clients");
+  EXPECT_THAT(config(open).guarded_ports, IsEmpty());
 }
 
 TEST_F(CommandLineTest, ParsesKey) {

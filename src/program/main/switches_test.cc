@@ -114,6 +114,7 @@ using States = std::map<std::string, bool>;
 
 States states_of(const config::Config& config) {
   return {{"--insecure-peers", config.insecure_peers},
+          {"--insecure-clients", config.insecure_clients},
           {"--token-persistence", config.consul.options.acl.token_persistence},
           {"--spare", config.spare},
           {"--client-cert-auth", config.tls.client_cert_auth.value_or(true)},

@@ -395,6 +395,7 @@ std::vector<client::Compare> Copier::right_to_write() const {
 // writes.
 void Copier::protect_keys(const Portion& portion, EarlierChanges& earlier,
                           std::vector<client::Compare>& conditions) const {
+  if (planted(Bug::MirrorReplacesForeignWrites)) return;
   for (size_t position = portion.first; position < portion.first + portion.changes; ++position) {
     const Change& change = changes_[position];
     const Change* const previous = std::exchange(earlier[change.key], &change);
