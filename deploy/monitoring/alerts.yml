@@ -139,6 +139,12 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} has no leader"}
+      - alert: WitanClientsRejected
+        expr: >-
+          witan_condition{job=~"witan.*", condition="remote_clients_rejected"} == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} rejects the clients of other machines"}
       - alert: WitanWrongClock
         expr: >-
           abs(witan_clock_seconds{job=~"witan.*"} - timestamp(witan_clock_seconds{job=~"witan.*"})) > 1
@@ -297,7 +303,7 @@ groups:
       - alert: WitanProcessFails
         expr: >-
           max by (job, condition) (witan_condition{job=~"witan.*",
-          condition=~"agent_silent|agent_warns|proxy_silent|proxy_warns|archiver_silent|archiver_warns|mirror_silent|mirror_warns"})
+          condition=~"agent_silent|agent_warns|proxy_silent|proxy_warns|archiver_silent|archiver_warns|mirror_silent|mirror_warns|mirror_conflicts"})
           == 1
         for: 15m
         labels: {severity: warning}

@@ -3,7 +3,6 @@
 import errno
 import json
 import pathlib
-import re
 import shutil
 import subprocess
 

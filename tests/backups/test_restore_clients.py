@@ -66,7 +66,8 @@ def test_each_restore_begins_above_all_earlier_attempts(member, tmp_path, level)
         if attempt == 2:  # the archive of a cluster whose revisions came from the clock
             shutil.rmtree(archive)
             witan("archive", archive, "--once", endpoints=member.endpoint)
-        assert restore(member, archive, "--end-sessions=false" if attempt % 2 else "--hold-writes=1ms")["jumps_at_start"]
+        flag = "--end-sessions=false" if attempt % 2 else "--hold-writes=1ms"
+        assert restore(member, archive, flag)["jumps_at_start"]
         tokens.append(put(member, "/lock"))
     assert tokens == sorted(set(tokens)) and tokens[-1] < 2**53
     report = restore(member, archive, "--bump-revision", 5, "--end-sessions=false")

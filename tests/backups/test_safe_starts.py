@@ -150,8 +150,8 @@ def test_strict_placement_waits_for_the_confirmation_of_restored_holders(make_re
     operator, (member,) = cluster.operator, cluster.members
 
     def join(name):
-        return operator.spawn(f"witan placement join /db --id {name} --storage disk-{name} --keep-trying --ttl 2s -- true",
-                              name)
+        command = f"witan placement join /db --id {name} --storage disk-{name} --keep-trying --ttl 2s -- true"
+        return operator.spawn(command, name)
 
     def status():
         return json.loads(operator.witan("placement", "show", "/db", "--json", code=None))

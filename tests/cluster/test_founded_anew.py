@@ -62,7 +62,8 @@ def test_late_bootstrap_raises_tokens_and_ends_old_sessions(make_recommended):
 
     member.wipe()
     cluster.operator.run("sed -i '/^created/d' cluster.secret")
-    cluster.start(Page("operate/operations.md").command("--may-found true").split("cluster.secret")[1] + " --hold-writes 100ms")
+    flags = Page("operate/operations.md").command("--may-found true").split("cluster.secret")[1]
+    cluster.start(flags + " --hold-writes 100ms")
     eventually(lambda: KazooState.LOST in states, 60, "the former session has not expired")
     cluster.operator.run("rm shop.*")
     assert fencing_token(cluster.grant("shop", "--write", "/shop/", host="later")) > former_token

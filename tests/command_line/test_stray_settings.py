@@ -1,9 +1,7 @@
 """Settings that have no effect, that belong to another program, that end with a line break, or that are missing."""
 
-import pytest
 
 from clusters.machines import READY
-from waiting import eventually
 
 
 def test_label_in_witan_cluster_stops_only_a_member_that_may_need_a_cluster_file(recommended):

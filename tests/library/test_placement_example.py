@@ -2,7 +2,6 @@
 
 import collections
 import itertools
-import json
 import os
 import random
 import shutil
