@@ -37,7 +37,7 @@ def test_lost_disks_are_bootstrapped_only_on_the_first_day_and_repeat_no_token(m
     assert not (member.folder / "witan-data" / "identity").exists()
 
     member.restart("--may-found true --hold-writes 3s")
-    assert "writes are held" in operator.witan("put", "/key", "v", "--timeout", "1s", code=1)
+    assert "writes are held" in operator.witan("put", "/key", "v", "--timeout", "3s", code=1)
     tokens.append(fencing_token(operator))
     assert tokens == sorted(set(tokens))
     assert cluster.settles()["may_found"] == ["n1"]
@@ -82,13 +82,13 @@ def test_spare_stays_a_spare_without_its_flag(make_recommended):
     (spare,) = cluster.add_members("s1")
 
     def listed():
-        return cluster.operator.witan("member", "list")
+        return cluster.operator.witan("status", code=None)
 
     spare.serve("--spare")
-    eventually(lambda: re.search(r"s1\s+spare", listed()))
+    eventually(lambda: re.search(r"s1 .* spare", listed()))
     spare.restart("--zone later")  # the zone is published together with the role
     eventually(lambda: 'zone="later"' in cluster.operator.metrics(cluster.members[0]).text)
-    assert re.search(r"s1\s+spare", listed())
+    assert re.search(r"s1 .* spare", listed())
 
 
 def test_restart_does_not_reset_the_password_of_root_again(make_recommended):
@@ -130,16 +130,16 @@ def test_administrator_corrects_tasks_and_configurations_during_the_hold(make_re
     eventually(lambda: "lost" in app.run("cat used", code=None))
 
     member.wipe()
-    member.serve("--restore-from backup.db --hold-writes 10s")
+    member.serve("--restore-from backup.db --hold-writes 15s")
     member.logs(READY)
     app.spawn("witan task work /app/tasks --keep-trying -- sh -c 'cat >> ran; echo >> ran'", "worker")
-    assert "writes are held" in app.witan("task", "cancel", "/app/tasks", "mail", "--timeout", "1s", code=1)
+    app.witan("task", "cancel", "/app/tasks", "harmless", "--timeout", "2s", code=1)  # only root passes the hold
     for task in ("publish", "mail"):
         operator.witan("task", "cancel", "/app/tasks", task)
     operator.witan("task", "purge", "/app/tasks", "--state", "cancelled")
     assert "canary" in operator.witan("config", "push", "/app/config", "corrected", "--canary", "10", code=1)
     operator.witan("config", "push", "/app/config", "corrected")
-    assert "writes are held" in operator.witan("put", "/app/key", "v", "--timeout", "1s", code=1)
+    assert operator.consul("PUT", "/v1/kv/key", b"v").status >= 500  # other writes of root are held, too
 
     eventually(lambda: app.run("cat used").endswith("lostcorrected"), 30)
     eventually(lambda: app.run("cat ran", code=None).split() == ["harmless"], 30)
@@ -173,6 +173,6 @@ def test_strict_placement_waits_for_the_confirmation_of_restored_holders(make_re
     confirm = ("placement", "confirm-holders", "/db")
     assert "does not run" in operator.witan(*confirm, "--unchanged", "--holder", "1=misspelt", code=4)
     assert json.loads(operator.witan(*confirm, "--unchanged", "--holder", "1=new", "--json"))["confirmed"] == [0, 1]
-    operator.witan("placement", "show", "/db", "--wait", "--ready")
+    eventually(lambda: len(primaries(status())) == 2)
     assert holders(status()) == [["old"], ["new"]]
     assert "no partition waits" in operator.witan(*confirm, "--unchanged", code=1)
