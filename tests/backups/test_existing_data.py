@@ -96,7 +96,8 @@ def test_suggested_imports_of_etcd_make_one_cluster(make_cluster, tmp_path):
             touch(server.data_dir / "member/snap/db")
             words = suggested_import(witan("check", "etcd", *server.argv()[1:]))
             (server.data_dir / "member").rename(tmp_path / f"{server.name}.member")
-            witan(*({"FILE": tmp_path / "etcd.db", "NEW": server.data_dir}.get(word, word) for word in words))
+            witan(*({"FILE": tmp_path / "etcd.db", "NEW": server.data_dir}.get(word, word) for word in words),
+                  "--hold-writes=1ms")
         cluster.start()
         witan("put", "k", "v", endpoints=cluster[0].endpoint)
         assert witan("get", "k", endpoints=cluster[1].endpoint) == "v"

@@ -17,8 +17,8 @@ def fencing_token(user):
     return int(user.retry("witan lock /shop/lock -- printenv ETCD_LOCK_REV"))
 
 
-def rejected_start(member, flags):
-    return member.run(f"witan serve --cluster cluster.secret {flags}", code=1)
+def rejected_start(member, flags, code=1):
+    return member.run(f"witan serve --cluster cluster.secret {flags}", code=code)
 
 
 def test_lost_disks_are_bootstrapped_only_on_the_first_day_and_repeat_no_token(make_recommended):
@@ -48,6 +48,13 @@ def test_lost_disks_are_bootstrapped_only_on_the_first_day_and_repeat_no_token(m
 def test_bootstrap_keeps_revisions_small_on_request(make_recommended):
     cluster = make_recommended(1, QUICK + " --bump-revision 1")
     assert json.loads(cluster.operator.witan("put", "/key", "v", "--json"))["revision"] < 100
+
+
+def test_settings_of_an_earlier_step_do_not_weaken_a_restore(make_recommended):
+    (member,) = make_recommended(1, QUICK).members
+    member.stop()
+    assert "remove it, or a later restore" in rejected_start(member, "--end-sessions=false", 2)
+    assert "repeat the fencing tokens" in rejected_start(member, "--bump-revision 1 --restore-from backup.db", 2)
 
 
 def test_restore_and_recovery_are_not_ignored_on_other_data(make_recommended):

@@ -95,7 +95,7 @@ def test_history_and_reads_of_the_past(recommended):
     run("get", "/past/a", "--at", "1h", code=4)
     for wrong in ("yesterday", "0", "2030-13-01 00:00", "infinite-future"):
         assert "expected a revision" in run("undo", "/past/", "--to", wrong, code=2)
-    assert "there is no revision" in run("undo", "/past/", "--to", 1 << 40, code=1)
+    assert "there is no revision" in run("undo", "/past/", "--to", 1 << 60, code=1)
     assert "before the first write" in run("undo", "/past/", "--to", "2d", "--yes", code=1)
     assert "time zone" in run("undo", "/past/", "--to", "2999-01-01 00:00", code=1)
 

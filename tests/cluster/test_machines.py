@@ -130,13 +130,14 @@ def test_founding_from_a_backup_is_closed_and_has_a_new_id(machine_network, acce
     restore = "--hold-writes 100ms --replace-after 2s --restore-from ../operator/"
     for member, file in zip(members, ("early.db", "late.db", "late.db"), strict=True):
         member.serve(restore + file)
-    members[0].logs("make them equal")
+    members[0].logs("the same settings for --restore-from")
     members[0].stop()
     members[0].serve(restore + "late.db")
     assert machine_network.settles(members)["cluster_id"] != old
     assert operator.run("witan get kept && witan auth status").startswith("yesaccess control is on")
     members[1].wipe()
-    members[1].serve(restore + "deleted.db")
+    operator.run("rm late.db")
+    members[1].serve(restore + "late.db")
     members[1].logs(READY)
 
 

@@ -73,18 +73,18 @@ def test_status_finds_two_clusters_behind_one_name(machine_network):
         assert text in machine_network.operator.run(status, code)
 
 
-def test_log_names_a_silent_machine_and_an_ignored_list(machine_network):
+def test_log_names_a_silent_machine_and_a_list_that_the_data_lacks(machine_network):
     one, silent = members = machine_network.add("n1", "n2")
     one.site.run(f"ip neighbour replace {silent.address} lladdr 02:00:00:00:00:99 dev eth0")
     one.run("witan key key")
     start_listed(one, members, "--cluster-key-file key")
     one.logs("cannot reach member n2")
     assert "no answer within" in one.log() and "cluster key" not in one.log()
-    for listed, text in (([silent], READY), (members, "--initial-cluster are ignored")):
-        start_listed(silent, listed)
-        silent.logs(text)
-        silent.logs(READY)
-        silent.stop()
+    start_listed(silent, [silent])
+    silent.logs(READY)
+    silent.stop()
+    start_listed(silent, members)
+    assert silent.process.wait(30) == 1 and "the initial cluster lists other members" in silent.log()
 
 
 def test_own_name_on_loopback_is_a_warning(machine_network):

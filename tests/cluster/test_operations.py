@@ -101,5 +101,5 @@ def test_grants_of_the_page_serve_an_application_and_its_agent(recommended):
     renewed = recommended.application("shop", "renewed")
     put_offline = put.replace(" --members", "")  # with that flag, witan's own login would fail first
     assert renewed.run(put) == "OK\n" and "authentication failed" in shop.run(put_offline, 2)
-    operator.run(page.command("--revoke"))
+    operator.run(page.command("shop --revoke$"))
     assert "authentication failed" in renewed.run(put_offline, 2)

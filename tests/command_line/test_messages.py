@@ -45,6 +45,7 @@ def test_damaged_or_foreign_credentials_are_named_and_write_nothing(recommended,
         (re.sub("(BEGIN CERTIFICATE-----\n).*\n", r"\1", text), "a certificate is damaged"),
     ):
         copy.write_text(damaged)
+        copy.chmod(0o600)
         for line in ("status --context {}", "put /consul/job/x 1 --context {}", "consul kv put -context {} job/x 1"):
             assert complaint in job.witan(*line.format(copy.name).split(), code=1)
     (job.folder / "token").write_text("\ufeff\r\n")

@@ -71,7 +71,7 @@ def check_that_secrets_are_kept(address, token, etcd):
 
 def test_table_of_calls_has_every_endpoint():
     source = (harness.REPOSITORY / "src/api/console/console.cc").read_text()
-    assert set(re.findall(r'\{"(\w+)", \w+\}', source)) == {name for name, _ in CALLS}
+    assert set(re.findall(r'\{"(\w+)", \w+\}', source)) == {name for name, _ in CALLS} | {"logout"}
 
 
 def test_no_call_shows_or_changes_a_key_without_the_right(tmp_path):

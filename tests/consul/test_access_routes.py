@@ -45,6 +45,7 @@ ROUTES = {
     "GET kv/": guarded(RIGHT, "$"),
     "PUT kv/": guarded(RIGHT, "$", "new"),
     "DELETE kv/": guarded(RIGHT, "$"),
+    "PUT kv-forecast": guarded(RIGHT, "", {"Entries": [{"Key": "$"}]}),
     "PUT txn": guarded(RIGHT, "", [{"KV": {"Verb": "delete", "Key": "$"}}]),
     "GET health/service/": filtered("$"),
     "GET health/checks/": filtered("$"),

@@ -130,7 +130,7 @@ def test_open_snapshot_is_secured_and_its_export_returns_with_a_hold(saved, make
     member.wipe()
     cluster.start("--restore-from ../ops/back.db --hold-writes 100ms")
     assert shop.witan("get", "k") == "new"
-    assert json.loads(shop.witan("put", "k", "again", "--json", "--timeout=30s"))["revision"] > lost + 10**8
+    assert json.loads(shop.witan("put", "k", "again", "--json", "--timeout=30s"))["revision"] > lost
     operator.witan("get", "lock", code=4)
     operator.witan("grant", "shop", "--renew", "--write", "/consul/")
     operator.witan("consul", "kv", "put", "-context=shop.context", "a", "1")

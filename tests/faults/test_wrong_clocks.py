@@ -60,7 +60,7 @@ def test_cluster_that_began_with_a_clock_ahead_yields_to_its_restored_backup(mak
     (old,), operator = cluster.members, cluster.operator
     old.wipe()
     with clock_ahead(old, DAY_S):
-        old.serve()
+        old.serve("--may-found true --end-sessions=false")
         old.logs(READY)
     old.restart()
     operator.retry("witan backup backup.db")
@@ -86,7 +86,7 @@ def test_rotation_of_an_expired_authority_switches_before_the_restart(make_recom
     member.serve()
     assert member.process.wait(30) == 1 and "rotate FILE switch" in member.log()
     operator.witan("cluster", "rotate", "cluster.secret", "switch")
-    cluster.start()
+    cluster.start("--may-found true --end-sessions=false")
 
 
 @pytest.mark.long

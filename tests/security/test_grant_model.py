@@ -105,7 +105,7 @@ def rights_in_consul(app, sessions):
         tried["discover", service] = '"shared"' in app.consul("GET", f"/v1/health/service/{service}").text
         tried["output", service] = service in outputs_in(app.consul("GET", "/v1/health/state/any").text)
     # The first session stays, so that later credentials of the grant must be able to renew it.
-    created = app.consul("PUT", "/v1/session/create", {})
+    created = app.consul("PUT", "/v1/session/create", {"TTL": "1h"})
     sessions["own"] = sessions["own"] or (created.status == 200 and json.loads(created.text)["ID"])
     for kind, session in sessions.items():
         tried["session", kind] = session and app.consul("PUT", f"/v1/session/renew/{session}").status == 200
@@ -122,7 +122,8 @@ def foreign_session(recommended):
         check = {"CheckID": service, "ServiceID": service, "Status": "passing", "Output": f"output of {service}."}
         body = {"Node": "shared", "Address": "10.0.0.7", "Service": {"Service": service}, "Check": check}
         assert operator.consul("PUT", "/v1/catalog/register", body).json
-    return recommended.grant("neighbour", "--sessions").consul("PUT", "/v1/session/create", {}).json["ID"]
+    neighbour = recommended.grant("neighbour", "--sessions")
+    return neighbour.consul("PUT", "/v1/session/create", {"TTL": "24h"}).json["ID"]
 
 
 @pytest.mark.parametrize("seed", [*range(2), *(pytest.param(seed, marks=pytest.mark.accept) for seed in range(2, 40))])

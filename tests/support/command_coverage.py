@@ -21,6 +21,8 @@ EXEMPT = {
     # These use only files.
     "cert", "check", "cluster", "completion", "context", "help", "import etcd", "import zookeeper", "key", "recover",
     "restore", "version", "consul keygen", "consul snapshot inspect", "consul tls", "consul validate", "consul version",
+    # Always ends with 3 there, because ZooKeeper cannot keep the access control.
+    "export zookeeper",
     # These start a server with the settings of an original.
     "etcd", "zookeeper", "consul agent",
     # Only `consul agent` allows these. Here, a context names the servers, and `witan member` changes them.

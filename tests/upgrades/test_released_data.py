@@ -91,8 +91,9 @@ def test_stopped_cluster_opens_whole_and_its_last_member_catches_up(tmp_path, re
         behind.run(None)
         first.run(None).wait_ready()
         check_shows(behind.wait_ready(), recorded, skipped=["agent/services"])
-        check_shows(second.run(None).wait_ready(), recorded, skipped=["agent/services"])
+        second.run(None).wait_ready()
         eventually(lambda: all(member.level() == releases.NEWEST_LEVEL for member in cluster))
+        check_shows(second, recorded, skipped=["agent/services"])
         check_shows(first, recorded)
         check_behaves(first, recorded["facts"])
         lease = state.ctl(behind, "lease", "grant", 600)["ID"]

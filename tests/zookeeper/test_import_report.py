@@ -25,7 +25,8 @@ def run_import(tmp_path):
 
 def test_unused_zookeeper_is_imported_and_served(run_import, make_cluster):
     member = make_cluster(1, start=False)[0]
-    run_import("--data-dir", member.data_dir, "--peer-listen", member.peer_port.address, "--initial-cluster-token=t1")
+    run_import("--data-dir", member.data_dir, "--peer-listen", member.peer_port.address, "--initial-cluster-token=t1",
+               "--end-sessions=false")
     member.start().wait_ready()
     assert harness.etcdctl(member.endpoint, "put", "/a", "1").out == "OK\n"
 

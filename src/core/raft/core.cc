@@ -54,6 +54,7 @@ Raft::Core::Core(Options options, Initial initial, Instant now, Rng rng, Logger 
     vote_ = kNoMember;
   }
   log_.commit_to(std::min(initial.hard_state.commit, log_.last()));
+  configurations_.commit_to(log_.commit());  // the owner may ask for the committed configuration before the first step
   // A single voter need not wait, because no other member can lead.
   role_ = FollowerRole{
       .leader = kNoMember, .last_contact = now, .deadline = quorum_.is_only(options_.id) ? now : election_deadline()};

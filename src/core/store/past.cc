@@ -3,6 +3,7 @@
 #include <algorithm>
 #include "core/store/authorize.h"
 #include "core/store/path.h"
+#include "core/store/restore_step.h"
 #include "core/store/revert.h"
 #include "core/store/state.h"
 
@@ -31,6 +32,8 @@ int64_t Past::memory_quota() const { return state_.settings.memory_quota_bytes; 
 StampLead Past::stamp_lead(WallTime now) const { return lead_.with(state_.largest_stamp, now); }
 
 WallTime Past::time_of(Revision revision) const {
+  // The empty state after a bootstrap stands for all earlier times, as revision 1 does.
+  if (revision <= state_.compacted && has_compacted_no_write(state_)) return {};
   return revision < state_.history.first() ? WallTime{} : state_.history.at(revision).stamp;
 }
 

@@ -48,6 +48,12 @@ Reason refusal_during_hold(const Body& body, bool is_root) {
   return writes ? Reason::WritesAreHeld : Reason::None;
 }
 
+bool has_compacted_no_write(const State& state) {
+  return std::ranges::any_of(state.restore.skipped.spans, [&](const SkippedRevisions::Span& span) {
+    return span.after == Revision(1) && span.before == state.compacted;
+  });
+}
+
 void jump_revision(State& state, Revision above) {
   skip_to(state, by_the_clock(state, std::max(above, state.revision)));
   // An earlier attempt at this restore may have issued any revision up to here. The compaction ends the watches of its

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/store/restore_step.h"
 #include "core/store/scan.h"
 #include "core/store/state.h"
 
@@ -117,6 +118,8 @@ RangeResult RangeReader::finish() { return scan_->finish(); }
 
 OrFailure<HistorySlice> Store::history(Revision from, std::span<const KeyRange> ranges, size_t max_changes,
                                        size_t max_bytes) const {
+  // Without a jump, the first write has revision 2. A later start belongs to a former cluster, and must fail.
+  if (from <= Revision(2) && has_compacted_no_write(*state_)) from = state_->compacted;
   if (from < state_->compacted) {
     return std::unexpected(Failure{.reason = Reason::RevisionCompacted, .compacted = state_->compacted});
   }

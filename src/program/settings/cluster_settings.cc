@@ -340,6 +340,23 @@ Result<> complete_from_cluster_file(Config& config, const ConfigSources& sources
   return {};
 }
 
+// Settings stay in files and units. So a setting that would weaken a later restore must go when its own step is over.
+Result<> check_leftover_settings(const ClusterConfig& cluster) {
+  constexpr int64_t kLeastBumpOfRestore = 1'000'000;
+  const bool restores = !cluster.restore_from.empty() || !cluster.survivor.empty();
+  if (!cluster.end_sessions && !restores && cluster.may_found != true) {
+    return fail(Code::Invalid,
+                "--end-sessions=false is only for a start with --restore-from, --recover or --may-found true: remove "
+                "it, or a later restore would give one lock to two holders");
+  }
+  if (restores && cluster.revision_bump != 0 && cluster.revision_bump < kLeastBumpOfRestore) {
+    return fail(Code::Invalid, fmt::format("--bump-revision {} would repeat the fencing tokens of the lost writes: "
+                                           "remove it, or use 1000000000",
+                                           cluster.revision_bump));
+  }
+  return {};
+}
+
 Result<> check_cluster_settings(Config& config) {
   const ClusterConfig& cluster = config.cluster;
   if (!cluster.file && !cluster.path.empty())
@@ -351,6 +368,7 @@ Result<> check_cluster_settings(Config& config) {
   if (cluster.restore_from.empty() && (!cluster.restore_log_dir.empty() || !cluster.restore_founders.empty())) {
     return fail(Code::Invalid, "--restore-log-dir and --restore-founders need --restore-from");
   }
+  if (cluster.file) TRY(check_leftover_settings(cluster));
   const bool changes_members = !cluster.members_file.empty() || !cluster.survivor.empty() ||
                                !cluster.restore_from.empty() || cluster.may_found == false;
   const bool changes_ports =

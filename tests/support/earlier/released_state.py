@@ -118,7 +118,7 @@ def as_root(server):
     def auth(*words, **options):
         eventually(lambda: run_witan("auth", *words, "--endpoints", server.endpoint, **options).returncode == 0)
 
-    level = re.search(r"\nwitan_max_feature_level (\d+)", consul_server.call(server.endpoint, "GET", "/metrics").text)
+    level = re.search(r"\nwitan_feature_level (\d+)", consul_server.call(server.endpoint, "GET", "/metrics").text)
     if level is None or int(level[1]) < LEVEL_OF_BINDING_ACLS:
         yield ()
         return

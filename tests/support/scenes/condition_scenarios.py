@@ -357,7 +357,10 @@ def rot_and_let_a_member_join(bed, writes, damaged):
     etcd = bed.operator.etcd()
     for _ in range(writes):
         etcd.put(b"/a", os.urandom(1 << 20))
-    file = eventually(lambda: sorted((first.folder / "witan-data").glob(damaged)))[0]
+    data = first.folder / "witan-data"
+    # The snapshot of the bootstrap is small.
+    file = eventually(lambda: sorted(one for one in data.glob(damaged) if one.stat().st_size > 1 << 20),
+                      ignoring=FileNotFoundError)[0]
     with file.open("r+b") as rotten:
         rotten.seek(500_000)
         rotten.write(b"rot")

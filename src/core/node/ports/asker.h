@@ -48,8 +48,8 @@ class Asker {
   const Sender& sender() const { return sender_; }
 
   bool may_read(const store::Store& store, std::span<const store::KeyRange> ranges, store::Revision since) const {
-    const std::string_view subject = subject_;
-    const store::Permit permit = store.permit({&subject, 1}, now_);
+    const std::string_view principals[] = {subject_, auth::kCheckStatusReader};
+    const store::Permit permit = store.permit({principals, reads_check_status_ ? size_t{2} : size_t{1}}, now_);
     return std::ranges::all_of(
         ranges, [&](const store::KeyRange& range) { return permit.allows_past({range.begin, range.end}, since); });
   }
@@ -71,9 +71,8 @@ class Asker {
  private:
   template <class Test>
   bool test(const store::Store& store, Test passes) const {
-    const std::string_view principals[] = {subject_, auth::kCheckStatusReader};
-    const size_t count = reads_check_status_ ? 2 : 1;
-    return !store.access()->settings.enabled || passes(store.permit({principals, count}, now_));
+    const std::string_view subject = subject_;
+    return !store.access()->settings.enabled || passes(store.permit({&subject, 1}, now_));
   }
 
   std::string subject_;

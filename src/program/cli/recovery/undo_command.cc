@@ -139,8 +139,11 @@ class UndoRun {
   Result<std::string> prepare(const undo::Moment& moment) {
     const bool has_backup = arguments_.has("--from");
     const undo::Location target = has_backup ? TRY(open_backup(moment)) : TRY(locate_in_cluster(client_, moment));
-    // Revision 1 has no keys, so a mistyped time would delete the whole prefix.
-    if (target.revision.value == 1 && (moment.time_ms || moment.ago_ms)) {
+    // The first revision has no keys, so a mistyped time would delete the whole prefix. That revision has no time, and
+    // is 1 unless the bootstrap has raised it. Imported revisions have no time either.
+    const bool is_first =
+        target.time_ms == 0 && (target.revision.value <= 2 || target.revision >= store::kFirstClockRevision);
+    if (is_first && (moment.time_ms || moment.ago_ms)) {
       return fail(Code::OutOfRange, "this moment is before the first write; `witan history` lists the times");
     }
     if (target.stamp_lead_ms != 0) return undo::ambiguous_time(target.stamp_lead_ms);

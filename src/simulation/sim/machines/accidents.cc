@@ -185,7 +185,7 @@ void recover_by_mistake(Site& site) {
   site.shunned = &recovered;
   recovered.recover();
   recovered.start();
-  site.run_for(seconds(8));
+  site.run_for(node::kShortestDefaultHold + seconds(8));
   // As after a restore at another site, the name may lead only to the new cluster.
   if (site.rng.chance(1, 2)) site.sole_seed = &recovered;
   for (Machine& machine : site.machines) machine.set_dns(site.present_addresses());
