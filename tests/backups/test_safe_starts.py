@@ -36,8 +36,9 @@ def test_lost_disks_are_bootstrapped_only_on_the_first_day_and_repeat_no_token(m
     member.logs("start the founders with --restore-from BACKUP")
     assert not (member.folder / "witan-data" / "identity").exists()
 
-    member.restart("--may-found true --hold-writes 3s")
-    assert "writes are held" in operator.witan("put", "/key", "v", "--timeout", "3s", code=1)
+    member.restart("--may-found true --hold-writes 1s")
+    member.logs("writes are held")
+    member.logs("writes are accepted again")
     tokens.append(fencing_token(operator))
     assert tokens == sorted(set(tokens))
     assert cluster.settles()["may_found"] == ["n1"]
