@@ -19,6 +19,8 @@ constexpr size_t kMaxComparedIntervals = 256;
 constexpr size_t kMaxVisibilityBytes = 1024;
 // The visibility of a caller whose rights filter nothing out of the answer.
 constexpr const char* kNothingHidden = "";
+// Without access control, the ACLs of znodes hide entries that root would see.
+constexpr const char* kOnlyOpenEntries = "open";
 
 struct Viewer {
   const Request& request;
@@ -112,6 +114,7 @@ constexpr VisibilityRow kVisibilityRows[] = {
 }  // namespace
 
 std::string visibility_of(const Request& request, const Clearance& clearance, const View& view) {
+  if (!clearance.enforced() && request.target.path.starts_with("/v1/kv/")) return kOnlyOpenEntries;
   if (!clearance.enforced() || wants_rights_in_facts(request)) return clearance.digest();
   for (const VisibilityRow& row : kVisibilityRows) {
     if (!request.target.path.starts_with(row.path)) continue;
