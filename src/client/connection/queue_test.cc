@@ -236,8 +236,8 @@ TEST_F(QueueTest, ClosingTheSessionEndsAttemptsAndReleasesTheLock) {
   EXPECT_EQ(a_.lock().error().code, Code::Unavailable);
 }
 
-// As `./dev bench library --parts sessions`, without a server. Sessions that wait for a third of their TTL also send
-// keep-alives, so the TTL is long.
+// As `./dev bench library --parts sessions`, without a server. Sessions that wait for long also send keep-alives,
+// which do not count.
 TEST(QueueLoadTest, ManySessionsOfOneConnectionLockInOrderWithSixRequestsEach) {
   constexpr size_t kSessions = 10'000;
   env::testing::TestLoop loop;
@@ -258,7 +258,7 @@ TEST(QueueLoadTest, ManySessionsOfOneConnectionLockInOrderWithSixRequestsEach) {
     });
   }
   ASSERT_TRUE(loop.run_until([&] { return locked == kSessions && etcd.leases() == 0; }));
-  EXPECT_LE(etcd.requests(), 6 * kSessions);
+  EXPECT_LE(etcd.requests() - etcd.requests("LeaseKeepAlive"), 6 * kSessions);
 }
 
 // Three processes lock and unlock while connections break, responses get lost and processes are paused.

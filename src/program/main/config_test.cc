@@ -438,7 +438,7 @@ TEST_F(CommandLineTest, ParsesRestore) {
   ASSERT_TRUE(one.restore.has_value()) << one.text;
   EXPECT_EQ(one.restore->file, "b.db");
   EXPECT_EQ(one.restore->target->data_dir, "/d");
-  EXPECT_EQ(one.restore->revision_bump, 1'000'000'000);
+  EXPECT_EQ(one.restore->new_history.revision_bump, 1'000'000'000);
   // Each member takes its own address from the initial cluster.
   const Invocation second = run({"restore", "b.db", "--name", "n2", "--initial-cluster", "n1=h1:2380,n2=h2:2380"});
   ASSERT_TRUE(second.restore.has_value()) << second.text;
