@@ -75,6 +75,7 @@ Result<Reply> forecast_page(const std::string& body, const Clearance& clearance,
   const auto entries = document.root()["Entries"].items();
   if (entries.size() > kMostEntries) return fail(Code::Invalid, "a forecast has at most 256 entries");
   std::vector<PrefixForecast> prefixes;
+  prefixes.reserve(quotas.size());
   for (store::PrefixQuota& quota : quotas) prefixes.push_back({std::move(quota)});
   for (const wire::Json earlier : document.root()["Growth"].items()) {
     const size_t index = earlier["Quota"].number<uint32_t>();
