@@ -43,8 +43,9 @@ def put_file(machine, path, text, mode):
 
 
 def with_read_only(folder, line):
-    """Each process of a machine has mounts of its own, so the mount ends with the process."""
-    return "bash -c " + shlex.quote(f"mount --bind -o ro {folder} {folder} && exec {line}")
+    """Shows the folder as a kubelet shows a Secret: in a read-only tmpfs. The mount ends with the process."""
+    copy = f"(cd {folder} && mount -t tmpfs tmpfs {folder} && cp -a . {folder})"
+    return "bash -c " + shlex.quote(f"{copy} && mount -o remount,ro {folder} && exec {line}")
 
 
 def install(machine, release):
