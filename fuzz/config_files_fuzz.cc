@@ -29,6 +29,7 @@ void search_as_script(const std::string& text) {
   ConfigSources sources;
   sources.environment = [](const std::string&) { return std::optional<std::string>(); };
   sources.read_file = [&](const std::string&) -> Result<std::string> { return text; };
+  sources.read_java_file = sources.read_file;
   Config config;
   warn_of_script_properties(config, kFile, {}, sources);
   for (const std::string& warning : config.warnings) {

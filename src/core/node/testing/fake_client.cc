@@ -248,6 +248,8 @@ void FakeClient::read(const Caller& caller, const store::Body& body, Consistency
   reply.revision = store_.revision();
   if (!store_.permit(caller.principals, loop_.wall()).allows({}, body)) {
     reply.failure.reason = store::Reason::PermissionDenied;
+  } else if (const auto* znodes = std::get_if<store::ZnodeReads>(&body)) {
+    reply.result = store_.read_znodes(*znodes, caller.session, caller.principals);
   } else if (const auto* range = std::get_if<store::Range>(&body)) {
     auto result = store_.range(*range);
     if (result) {
