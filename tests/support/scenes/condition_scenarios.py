@@ -343,7 +343,8 @@ def files_cannot_be_written(bed):
     member.stop()
     member.serve("--audit-log disk/audit 2> disk/log")
     bed.operator.retry("witan put /a 1")
-    member.run("rm witan-data/applied; mkdir witan-data/applied")
+    # The member may write the file again between the two commands.
+    member.run("until mkdir witan-data/applied; do rm witan-data/applied; done")
     bed.operator.witan("put", "/a", "2")
     yield "log_lost", "audit_log_lost", "replay_unchecked"
     member.run("rm -r disk/filler witan-data/applied")
