@@ -107,6 +107,7 @@ struct TablesFormat : MessageFormat {
     v.field(4, m.secret);
     v.field(5, m.sealing_secret);
     v.field(6, m.trial);
+    v.field(7, m.root_reset);
   }
   static void fields(auto& v, Is<Tables> auto& m) {
     v.field(1, m.revision);
@@ -173,8 +174,9 @@ const Token* Tables::token(std::string_view accessor) const { return find_row(to
 const LoginRecord* Tables::method(std::string_view name) const { return find_row(methods, &LoginRecord::id, name); }
 const LoginRecord* Tables::binding(std::string_view id) const { return find_row(bindings, &LoginRecord::id, id); }
 
-bool uses_logouts(const Tables& tables) {
-  return std::ranges::any_of(tables.users, [](const User& user) { return user.logged_out != 0; });
+bool uses_logouts_or_resets(const Tables& tables) {
+  return !tables.settings.root_reset.empty() ||
+         std::ranges::any_of(tables.users, [](const User& user) { return user.logged_out != 0; });
 }
 
 bool uses_logins(const Tables& tables) {

@@ -187,6 +187,7 @@ struct Settings {
   std::string secret;            // signs logins and the passwords of ZooKeeper's sessions; set before `enabled`
   std::string sealing_secret;  // encrypts the key of the mesh's authority; set before the first key, and never changed
   bool trial = false;          // the members report what they would deny; never together with `enabled`
+  std::string root_reset{};    // the bcrypt hash of the password that a member's settings have last given to root
 };
 
 // Each list is sorted by the first field of its records, which is unique.
@@ -227,8 +228,8 @@ struct Change {
   uint32_t next_revision() const { return put.revision + 1; }
 };
 
-// True if User::logged_out is set, which needs store::kFeatureOfGrantOwners.
-bool uses_logouts(const Tables& tables);
+// True if User::logged_out or Settings::root_reset is set, which need store::kFeatureOfGrantOwners.
+bool uses_logouts_or_resets(const Tables& tables);
 // True if a field is set that needs store::kFeatureOfLogins.
 bool uses_logins(const Tables& tables);
 bool uses_logins(const Change& change);

@@ -13,7 +13,7 @@ Reason AccessTable::apply(std::string_view change, uint32_t level) {
   if (!decoded || (level < kFeatureOfLogins && uses_logins(*decoded))) return Reason::BadArguments;
   if (level < kFeatureOfGrants && uses_grants(decoded->put)) return Reason::BadArguments;
   if (level < kFeatureOfGrantOwners && uses_previous_credentials(decoded->put)) return Reason::BadArguments;
-  if (level < kFeatureOfGrantOwners && uses_logouts(decoded->put)) return Reason::BadArguments;
+  if (level < kFeatureOfGrantOwners && uses_logouts_or_resets(decoded->put)) return Reason::BadArguments;
   if (decoded->put.revision != judge_.tables().revision) return Reason::VersionMismatch;
   const Blob encoded = auth::encode(auth::apply_change(judge_.tables(), std::move(*decoded)));
   return restore(encoded) ? Reason::None : Reason::QuotaExceeded;

@@ -274,7 +274,7 @@ uint32_t feature_level_of(const Command& command) {
   if (const auto* const access = std::get_if<AccessChange>(&command.body)) {
     const std::optional<auth::Change> change = auth::decode_change(access->change);
     if (change && uses_previous_credentials(change->put)) return kFeatureOfGrantOwners;
-    if (change && uses_logouts(change->put)) return kFeatureOfGrantOwners;
+    if (change && uses_logouts_or_resets(change->put)) return kFeatureOfGrantOwners;
     if (change && uses_grants(change->put)) return kFeatureOfGrants;
     if (change && uses_logins(*change)) return kFeatureOfLogins;
   }

@@ -8,7 +8,6 @@
 
 #include <cstdlib>
 #include "core/serving/access/token_uses.h"
-#include "foundation/env/replace_file.h"
 #include "foundation/os/input_file.h"
 #include "foundation/os/machine.h"
 #include "foundation/wire/json_object.h"
@@ -89,20 +88,6 @@ Result<> MemberAccess::open(const config::Config& config, const Logger& log) {
 void MemberAccess::add_kerberos(api::zookeeper::Options& options) {
   options.kerberos = kerberos_;
   if (tickets_) options.kerberos_loop = &tickets_->loop();
-}
-
-Result<> reset_root_password_once(api::AccessWishes& wishes, env::Disk& disk, const std::string& data_dir,
-                                  const Logger& log) {
-  const std::string mark = data_dir + "/root-password-reset";
-  const bool was_used = disk.open(mark, env::OpenMode::Read).has_value();
-  if (!wishes.root_password) return was_used ? disk.remove(mark) : Result<>();
-  wishes.has_used_root_password = was_used;
-  if (was_used) wishes.root_password.reset();
-  wishes.on_root_password_set = [&disk, data_dir, mark, log] {
-    const Result<> marked = env::replace_file(disk, data_dir, mark, "");
-    if (!marked) log.warn("the next start will reset the password of root again: {}", marked.error().message);
-  };
-  return {};
 }
 
 void choose_krb5_file(const config::Config& config) {

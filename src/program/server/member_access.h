@@ -13,7 +13,6 @@
 #include "core/serving/access/options.h"
 #include "core/serving/access/setup.h"
 #include "foundation/base/log.h"
-#include "foundation/env/disk.h"
 #include "foundation/os/line_file.h"
 #include "foundation/os/loop.h"
 #include "program/server/denial_log.h"
@@ -47,12 +46,6 @@ class MemberAccess {
   api::AccessOptions options_;
   api::AccessWishes wishes_;
 };
-
-// Limits the reset of root's password to the first start with that setting, because a later restart would take a newer
-// password back. A file in the data directory marks the use, until a start without the setting. `disk` must outlive
-// `wishes`. Error: Io.
-Result<> reset_root_password_once(api::AccessWishes& wishes, env::Disk& disk, const std::string& data_dir,
-                                  const Logger& log);
 
 // Names the krb5.conf of the configuration to MIT's library. Requires: the process has one thread.
 void choose_krb5_file(const config::Config& config);

@@ -669,7 +669,6 @@ Result<> MemberProcess::start() {
 // Must be called before any port is open.
 Result<> MemberProcess::add_access_setup() {
   api::AccessWishes wishes = access_.wishes();
-  TRY(reset_root_password_once(wishes, disk_, config_.data_dir, log_));
   const std::optional<node::Identity> identity = TRY(node::read_identity(disk_, config_.data_dir));
   if (const auto origin = node::founding::origin_of(identity ? identity->token : "")) {
     is_secured_ = false;

@@ -69,6 +69,10 @@ class AccessControl {
   TableChanges& changes() { return changes_; }
   // See Passwords::hash().
   void hash_password(std::string_view remote, std::string password, Function<void(Result<std::string>)> done);
+  // Passes true if `hash` is a hash of the password. See Passwords::verify().
+  void compare_password(std::string password, std::string hash, Function<void(Result<bool>)> done) {
+    passwords_.verify("", std::move(password), {.user = "", .hash = std::move(hash)}, std::move(done));
+  }
   std::string new_secret(size_t bytes);
   // A random UUID.
   std::string new_id();

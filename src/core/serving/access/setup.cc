@@ -3,25 +3,16 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/store/feature_level.h"
+
 namespace witan::api {
 
 AccessSetup::AccessSetup(env::Loop& loop, node::Client& client, const AccessOptions& options, AccessWishes wishes,
                          Logger log)
     : loop_(loop), client_(client), access_(loop, client, options), wishes_(std::move(wishes)), log_(std::move(log)),
-      retry_(loop), busy_(wishes_.root_password.has_value()) {
+      retry_(loop) {
   client_.listen(*this);
   client_.wake_for({});
-  if (wishes_.has_used_root_password) {
-    reset_.raise(
-        "--reset-root-password-file has no effect, because an earlier start has used it: remove that flag. "
-        "For another reset, first start once without the flag");
-  }
-  if (!wishes_.root_password) return;
-  access_.hash_password("", *wishes_.root_password, [this](const Result<std::string>& hash) {
-    root_hash_ = hash.value();
-    busy_ = false;
-    run();
-  });
 }
 
 void AccessSetup::stop(Task done) {
@@ -40,12 +31,44 @@ void AccessSetup::run() {
   if (!has_work) failure_.end();  // another member has stored the settings
   if (!has_work || busy_ || stopped_ || client_.view().leader == kNoMember) return;
   busy_ = true;
+  if (wishes_.root_password && root_hash_.empty()) return prepare_reset();
   const auto planner = [this](const auth::Tables& tables, auth::Change& change) {
     plan(tables, change);
     return Result<>();
   };
   access_.changes().run(std::string(auth::kMemberSubject), planner,
                         [this](const Result<>& changed) { on_changed(changed); });
+}
+
+void AccessSetup::resume() {
+  busy_ = false;
+  run();
+}
+
+// The setting may stay in the files that all members share. Each restart would then take a later password back.
+void AccessSetup::prepare_reset() {
+  auto compared = [this](const Result<bool>& is_repeated) {
+    if (!is_repeated) return on_changed(is_repeated.error());
+    if (!*is_repeated) return hash_root_password();
+    reset_.raise(
+        "--reset-root-password-file has no effect, because an earlier start has used that password: remove the flag, "
+        "or write a new password for another reset");
+    wishes_.root_password.reset();
+    resume();
+  };
+  client_.sync(guard_.wrap([this, compared](const node::Answer<store::Revision>& synced) {
+    if (!synced) return on_changed(fail(Code::Unavailable, "the cluster has no quorum"));
+    const std::string& last = access_.judge().tables().settings.root_reset;
+    last.empty() ? hash_root_password() : access_.compare_password(*wishes_.root_password, last, compared);
+  }));
+}
+
+void AccessSetup::hash_root_password() {
+  access_.hash_password("", *wishes_.root_password, [this](const Result<std::string>& hash) {
+    if (!hash) return on_changed(hash.error());
+    root_hash_ = *hash;
+    resume();
+  });
 }
 
 // A change creates at most one user or token, so the password comes first and alone.
@@ -61,7 +84,10 @@ void AccessSetup::plan(const auth::Tables& tables, auth::Change& change) {
     auth::User root = before != nullptr ? *before : auth::User{.name = std::string(auth::kRoot), .created = revision};
     if (std::ranges::count(root.roles, auth::kRoot) == 0) root.roles.emplace_back(auth::kRoot);
     std::ranges::sort(root.roles);
-    if (wishes_.root_password) root.set_password(root_hash_, revision);
+    if (wishes_.root_password) {
+      root.set_password(root_hash_, revision);
+      if (client_.view().feature_level >= store::kFeatureOfGrantOwners) settings.root_reset = root_hash_;
+    }
     change.put.users.push_back(std::move(root));
   } else if (!wishes_.management_secret.empty() && settings.bootstrapped_at == 0 &&
              access_.judge().token_with_secret(wishes_.management_secret) == nullptr) {
@@ -82,10 +108,7 @@ void AccessSetup::on_changed(const Result<>& changed) {
     const bool is_retry = std::exchange(has_failed_, true);
     if (is_retry && !stopped_)
       failure_.raise("the settings of access control are not stored yet: {}", changed.error().message);
-    return retry_.start(seconds(1), [this] {
-      busy_ = false;
-      run();
-    });
+    return retry_.start(seconds(1), [this] { resume(); });
   }
   busy_ = false;
   failure_.end();
@@ -94,7 +117,6 @@ void AccessSetup::on_changed(const Result<>& changed) {
     access_.audit(
         {.api = "server", .operation = "ResetRootPassword", .subject = auth::kMemberSubject, .target = auth::kRoot});
     wishes_.root_password.reset();
-    if (wishes_.on_root_password_set) wishes_.on_root_password_set();
   } else {
     wishes_ = {.enable = wishes_.enable};
     is_first_ = false;

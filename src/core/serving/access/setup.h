@@ -10,6 +10,7 @@
 
 #include "core/serving/access/access_control.h"
 #include "core/serving/front_end.h"
+#include "foundation/base/guard.h"
 #include "foundation/base/lasting_warning.h"
 #include "foundation/base/log.h"
 #include "foundation/env/timer.h"
@@ -20,18 +21,13 @@ struct AccessWishes {
   bool enable = false;                       // also after a client has switched access control off
   std::optional<bool> default_allow;         // set once at each start
   std::string management_secret;             // of a token of root that is created unless the cluster was bootstrapped
-  std::optional<std::string> root_password;  // creates the user root, or replaces its password
+  std::optional<std::string> root_password;  // creates the user root, or replaces its password; once in a cluster
   // In a cluster that was founded from a cluster file (core M18): the revision of the tables at the founding, and a
   // function that runs once, when this member has applied the change that first switched access control on.
   uint32_t founding_revision = 0;
   std::function<void()> on_secured{};
-  std::function<void()> on_root_password_set{};
-  bool has_used_root_password = false;  // the setting is still there, but an earlier start has stored the password
 
-  bool any() const {
-    return enable || default_allow || !management_secret.empty() || root_password || has_used_root_password ||
-           on_secured;
-  }
+  bool any() const { return enable || default_allow || !management_secret.empty() || root_password || on_secured; }
 };
 
 // A front end without a port. It tries again each second until a change is made.
@@ -52,6 +48,10 @@ class AccessSetup final : public FrontEnd, private node::ChangeListener {
   void on_stop() override { stopped_ = true; }
 
   void run();
+  // Drops the wish for root's password if the cluster has fulfilled it before. Otherwise fills root_hash_.
+  void prepare_reset();
+  void hash_root_password();
+  void resume();
   // True if access control has never been on since the founding from a cluster file.
   bool awaits_securing(const auth::Tables& tables) const;
   void plan(const auth::Tables& tables, auth::Change& change);
@@ -72,6 +72,7 @@ class AccessSetup final : public FrontEnd, private node::ChangeListener {
   bool has_failed_ = false;
   bool busy_ = false;
   bool stopped_ = false;
+  Guard guard_;
 };
 
 }  // namespace witan::api
