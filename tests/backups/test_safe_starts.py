@@ -36,8 +36,11 @@ def test_lost_disks_are_bootstrapped_only_on_the_first_day_and_repeat_no_token(m
     member.logs("start the founders with --restore-from BACKUP")
     assert not (member.folder / "witan-data" / "identity").exists()
 
-    member.restart("--may-found true --hold-writes 1s")
-    member.logs("writes are held")
+    member.restart("--may-found true --hold-writes 1h")
+    member.logs(READY)
+    assert "writes are held" in operator.consul("PUT", "/v1/kv/key", b"v").text
+    member.wipe()
+    member.serve("--may-found true --hold-writes 1s")
     member.logs("writes are accepted again")
     tokens.append(fencing_token(operator))
     assert tokens == sorted(set(tokens))
@@ -74,7 +77,20 @@ def test_restore_and_recovery_are_not_ignored_on_other_data(make_recommended):
     assert "does not come from --restore-from real.db" in rejected_start(member, "--restore-from real.db")
     shutil.copy(member.folder / "real.db", member.folder / "rehearsal.db")  # as an hourly backup would
     cluster.start("--restore-from rehearsal.db")
+    member.logs("--restore-from rehearsal.db has no effect")
     assert operator.witan("get", "/state").strip() == "rehearsal"
+
+
+def test_recovery_changes_nothing_while_the_majority_runs(make_recommended):
+    cluster = make_recommended(3, QUICK)
+    old_id, (survivor, _, third) = cluster.settles()["cluster_id"], cluster.members
+    survivor.stop()
+    assert "these members run: n2, n3" in rejected_start(survivor, f"--recover n1:{old_id}")
+    third.stop()  # the second member and the survivor are still a quorum
+    assert "these members run: n2." in rejected_start(survivor, f"--recover n1:{old_id}")
+    for member in (survivor, third):
+        member.serve()
+    assert cluster.settles()["cluster_id"] == old_id
 
 
 def test_server_that_has_run_alone_rejects_a_list_of_other_members(make_cluster):
@@ -99,26 +115,31 @@ def test_spare_stays_a_spare_without_its_flag(make_recommended):
     assert re.search(r"s1 .* spare", listed())
 
 
-def test_restart_does_not_reset_the_password_of_root_again(make_recommended):
-    cluster = make_recommended(1, QUICK)
-    operator, (member,) = cluster.operator, cluster.members
-    (member.folder / "password").write_text("first-secret\n")
-    (member.folder / "password").chmod(0o600)
+def test_password_of_root_is_reset_only_once_in_a_cluster(make_recommended):
+    cluster = make_recommended(3, QUICK)
+    operator, members = cluster.operator, cluster.members
+
+    def restart_with(member, password):
+        (member.folder / "password").write_text(password + "\n")
+        (member.folder / "password").chmod(0o600)
+        member.restart("--reset-root-password-file password")
 
     def logs_in(password):
         login = {"name": "root", "password": password}
         return operator.https(2379, "POST", "/v3/auth/authenticate", login).status == 200
 
-    member.restart("--reset-root-password-file password")
-    eventually(lambda: logs_in("first-secret"))
-    (member.folder / "password").write_text("second-secret\n")
-    member.restart("--reset-root-password-file password")
-    member.logs("an earlier start has used it")
+    restart_with(members[0], "first-secret")
+    members[0].logs("has the password of --reset-root-password-file now")
     cluster.settles()
     assert logs_in("first-secret")
-    member.restart()
-    member.restart("--reset-root-password-file password")
-    eventually(lambda: logs_in("second-secret"))
+    operator.run("echo later-secret | witan auth user passwd root")
+    for member in members[:2]:
+        restart_with(member, "first-secret")
+        member.logs("an earlier start has used that password")
+    cluster.settles()
+    assert logs_in("later-secret")
+    restart_with(members[0], "second-secret")
+    eventually(lambda: logs_in("second-secret"), ignoring=OSError)
 
 
 @pytest.mark.long
@@ -147,7 +168,7 @@ def test_administrator_corrects_tasks_and_configurations_during_the_hold(make_re
     operator.witan("task", "purge", "/app/tasks", "--state", "cancelled")
     assert "canary" in operator.witan("config", "push", "/app/config", "corrected", "--canary", "10", code=1)
     operator.witan("config", "push", "/app/config", "corrected")
-    assert operator.consul("PUT", "/v1/kv/key", b"v").status >= 500  # other writes of root are held, too
+    assert "writes are held" in operator.consul("PUT", "/v1/kv/key", b"v").text  # other writes of root are held, too
 
     eventually(lambda: app.run("cat used").endswith("lostcorrected"), 30)
     eventually(lambda: app.run("cat ran", code=None).split() == ["harmless"], 30)

@@ -155,7 +155,9 @@ def test_old_majority_yields_and_joins_by_the_advice(make_recommended):
 def test_production_restarts_beside_a_mistaken_recovery_and_both_sides_report_it(make_recommended):
     cluster = make_recommended(3)
     old_id, (mistaken, *production) = cluster.settles()["cluster_id"], cluster.members
-    mistaken.restart(f"--recover n1:{old_id} --hold-writes 1s")
+    mistaken.stop()
+    mistaken.run("witan recover --yes --hold-writes 1s")
+    mistaken.serve()
     for member in cluster.members:
         member.logs("which is a seed of this cluster")
         assert "witan_other_cluster_serves{" in cluster.operator.metrics(member).text

@@ -24,7 +24,7 @@ witan_module(
           founding/verdict.cc founding/search.cc founding/server_report.cc consensus/admissions.cc
           consensus/pace_watch.cc consensus/pruning.cc consensus/member_finder.cc naming_log.cc
           founding/peer_messenger.cc founding/first_start.cc founding/origin.cc founding/arrival.cc
-          founding/lineage.cc founding/start_check.cc founding/drill.cc address_file.cc
+          founding/lineage.cc founding/start_check.cc founding/drill.cc founding/recovery.cc address_file.cc
           consensus/inquiry.cc consensus/succession.cc consensus/vote_gate.cc consensus/seed_watch.cc
           consensus/leader_calls.cc consensus/progress_rules.cc consensus/progress_watch.cc
   HEADERS state/reporters.h
@@ -52,7 +52,7 @@ witan_module(
           consensus/follower_watch.h founding/candidacy.h founding/verdict.h founding/search.h
           founding/server_report.h consensus/admissions.h consensus/pace_watch.h consensus/pruning.h
           consensus/member_finder.h naming_log.h founding/peer_messenger.h founding/first_start.h founding/origin.h
-          founding/arrival.h founding/lineage.h founding/start_check.h founding/drill.h address_file.h
+          founding/arrival.h founding/lineage.h founding/start_check.h founding/drill.h founding/recovery.h address_file.h
           consensus/inquiry.h consensus/succession.h consensus/vote_gate.h consensus/seed_watch.h
           consensus/leader_calls.h consensus/progress_rules.h consensus/progress_watch.h member_progress.h
   TESTS access_test.cc calls_test.cc change_test.cc data_directory_test.cc feature_level_test.cc first_level_test.cc

@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 
 #include "core/node/founding/origin.h"
-#include "core/node/survivor.h"
+#include "core/node/identity.h"
 #include "foundation/os/disk.h"
 #include "foundation/os/interfaces.h"
 #include "foundation/os/log.h"
@@ -65,31 +65,6 @@ Result<> check_file_of_directory(const config::Config& config, const node::Ident
                                    "with --restore-from for a backup or the data of etcd or ZooKeeper"));
 }
 
-// The recovery gives the cluster a new id, so a later start with the same setting changes nothing. Arrival rejects an
-// id that the directory has never had.
-Result<> recover_at_start(const config::Config& config, const node::Identity& identity,
-                          const node::DiskContext& context) {
-  const config::ClusterConfig& cluster = config.cluster;
-  const Logger log(context.log, "founding");
-  if (cluster.survivor != config.name) return {};
-  const bool was_interrupted = !node::check_unfinished_change(context.disk, config.data_dir);
-  if (identity.cluster_id != cluster.abandoned_cluster && !was_interrupted) return {};
-  if (identity.removed)
-    return fail(Code::Invalid, "--recover names a removed member, whose data is old: name another one");
-  node::Survivor survivor = TRY(node::read_survivor(config.data_dir, context, config.written_at));
-  if (!survivor.warning.empty()) log.warn("{}", survivor.warning);
-  const store::Revision revision = survivor.store->revision();
-  const node::HistoryPlan plan = TRY(node::plan_new_history(*survivor.store, founding::history_options(cluster)));
-  const node::Identity recovered = TRY(node::create_cluster_from_survivor(config.data_dir, context, std::move(survivor),
-                                                                          plan.revision_bump, plan.steps));
-  log.warn(
-      "recovered as the only member of the new cluster {:x}; writes after revision {} are lost, and new writes are "
-      "held for {} s",
-      recovered.cluster_id, revision, plan.steps.hold_ms / 1000);
-  for (const std::string& warning : plan.warnings) log.warn("{}", warning);
-  return {};
-}
-
 Result<BackupReader> backup_reader_of(const config::Config& config) {
   const config::ClusterConfig& cluster = config.cluster;
   if (cluster.restore_from.empty()) return BackupReader();
@@ -122,8 +97,6 @@ Result<BackupReader> prepare_cluster_start(config::Config& config) {
   TRY(check_file_of_directory(config, *identity));
   // A container may get a new host name with its old volume.
   if (!config.cluster.has_name && !identity->name.empty()) config.name = identity->name;
-  const auto log = os::make_log_sink({.format = config.log_format, .level = config.log_level});
-  TRY(recover_at_start(config, *identity, {disk, log.get(), os::random_seed(), os::wall_time()}));
   return reader;
 }
 

@@ -1,13 +1,12 @@
-// `witan serve --cluster`: the steps that need the code of `witan restore` and `witan recover`, or that come before
-// them.
+// `witan serve --cluster`: the steps that need the code of `witan restore`, or that come before them.
 #pragma once
 
 #include "program/settings/config.h"
 
 namespace witan::server {
 
-// Checks the clock and the data directory against the cluster file, does the recovery of --recover, and then runs the
-// member. Returns the exit code. Requires ClusterConfig::file.
+// Checks the clock and the data directory against the cluster file, and then runs the member. Returns the exit code.
+// Requires ClusterConfig::file.
 int serve_with_cluster_file(config::Config config);
 
 }  // namespace witan::server

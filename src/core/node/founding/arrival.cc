@@ -31,6 +31,27 @@ uint32_t access_revision_of(const store::Store& state) {
 
 void Arrival::start(Function<void(Result<>)> done) {
   done_ = std::move(done);
+  if (Result<> begun = begin_recovery(); !begun) return finish(std::move(begun));
+  if (!recovery_) search_or_finish();
+}
+
+// The recovery gives the cluster a new id, so a later start with the same setting changes nothing.
+Result<> Arrival::begin_recovery() {
+  if (!plan_.is_survivor) return {};
+  const std::optional<Identity> identity = TRY(read_identity(environment_.disk, options_.data_dir));
+  if (!identity) return {};
+  const bool was_interrupted = !check_unfinished_change(environment_.disk, options_.data_dir);
+  if (identity->cluster_id != plan_.abandoned_cluster && !was_interrupted) return {};
+  if (identity->removed) {
+    return fail(Code::Invalid, "--recover names a removed member, whose data is old: name another one");
+  }
+  recovery_.emplace(Recovery::Parts{options_, environment_, messenger_.peers(), plan_.history},
+                    TRY(read_survivor(options_.data_dir, context_, options_.written_at)),
+                    [this](const Result<>& recovered) { recovered ? search_or_finish() : finish(recovered); });
+  return {};
+}
+
+void Arrival::search_or_finish() {
   Result<> begun = begin();
   if (!begun || !search_) finish(std::move(begun));
 }
@@ -79,6 +100,12 @@ Result<> Arrival::check_one_time_settings(const Identity& member) const {
                 fmt::format("{} has data that does not come from --restore-from {}. To restore, stop all members and "
                             "move their data directories away. To serve the present data, remove --restore-from",
                             options_.data_dir, plan_.restore_from));
+  }
+  if (plan_.read_backup) {
+    log_.warn(
+        "--restore-from {} has no effect, because the cluster has been restored already: remove that setting. To "
+        "restore again, stop all members and move their data directories away",
+        plan_.restore_from);
   }
   if (plan_.abandoned_cluster == 0 || std::ranges::contains(lineage.recovered_from, plan_.abandoned_cluster)) return {};
   return fail(Code::Invalid,

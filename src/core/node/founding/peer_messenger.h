@@ -17,6 +17,8 @@ class PeerMessenger final : public Messenger, private peer::Handler {
 
   // Opens the peer port, and answers other servers with the reports of `search`, which must exist while the loop runs.
   Result<> listen(const env::Address& address, Search& search);
+  // For calls of a server that is no member.
+  peer::Peers& peers() { return peers_; }
 
   void ask_report(const env::Address& server, const Founder& self, Function<void(Result<ServerReport>)> done) override;
   // The result is for decode_admitted().

@@ -38,6 +38,7 @@ node::founding::ArrivalPlan plan_of_arrival(const config::Config& config) {
           .founders = cluster.may_found != false && !only_joins ? number_of_founders(cluster) : 0,
           .named_founders = cluster.restore_founders.empty() ? cluster.file->named_founders : cluster.restore_founders,
           .abandoned_cluster = cluster.abandoned_cluster,
+          .is_survivor = cluster.survivor == config.name,
           .is_adopted = cluster.file->founders == 0,
           .restore_from = source_of_restore(cluster),
           .file_created = cluster.file->created,

@@ -183,6 +183,9 @@ void recover_by_mistake(Site& site) {
   Machine& recovered = *members.back();
   members.pop_back();
   site.shunned = &recovered;
+  recovered.restart_as_survivor(site.cluster);
+  if (!site.run_until(kTimeToNotice, [&] { return recovered.has_rejected_recovery(); }))
+    site.violate("successor", "--recover has started a second cluster beside the majority");
   recovered.recover();
   recovered.start();
   site.run_for(node::kShortestDefaultHold + seconds(8));

@@ -14,7 +14,8 @@ void clone_in_isolation(Site& site);
 void rehearse_restore(Site& site);
 // A majority loses power, a survivor is recovered, and the majority starts again with its disks.
 void return_old_majority(Site& site);
-// One member is recovered although the others serve, and these then restart one after the other.
+// --recover fails because the other members serve. The member is then recovered offline, and the others restart one
+// after the other.
 void recover_by_mistake(Site& site);
 
 }  // namespace witan::sim::machines

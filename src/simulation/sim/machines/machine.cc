@@ -83,15 +83,19 @@ void Machine::start() {
   context_.network.power_on(address_);
   disk_.power_on();
   process_ = processes_.emplace_back(std::make_unique<Process>(*this, context_)).get();
-  process_->loop.post([this] {
+  process_->loop.post([this, abandoned = std::exchange(abandoned_cluster_, 0)] {
     node::founding::ArrivalPlan plan{.file_id = "file",
                                      .founders = 3,
                                      .named_founders = {"m1", "m2", "m3"},
+                                     .abandoned_cluster = abandoned,
+                                     .is_survivor = abandoned != 0,
                                      .file_created = file_created_,
                                      .may_bootstrap_late = may_bootstrap_late_};
     if (restores_) plan.read_backup = [] { return node::Backup{std::make_unique<store::Store>(), "checksum"}; };
     process_->arrival.emplace(process_->options, std::move(plan), process_->environment);
-    process_->arrival->start([this](const Result<>& arrived) {
+    process_->arrival->start([this, abandoned](const Result<>& arrived) {
+      has_rejected_recovery_ |= abandoned != 0 && !arrived && arrived.error().code == Code::Refused;
+      if (abandoned != 0 && has_rejected_recovery_) return end_soon("");
       arrived ? process_->loop.post([this] { open(); }) : end_soon(arrived.error().message);
     });
   });
@@ -177,6 +181,13 @@ uint64_t Machine::recover() {
   return node::create_cluster_from_survivor("data", context, std::move(survivor), plan.revision_bump, plan.steps)
       .value()
       .cluster_id;
+}
+
+void Machine::restart_as_survivor(uint64_t cluster) {
+  kill();
+  abandoned_cluster_ = cluster;
+  has_rejected_recovery_ = false;
+  start();
 }
 
 void Machine::set_wanted(const std::set<std::string>& names) {

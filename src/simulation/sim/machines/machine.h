@@ -38,8 +38,12 @@ class Machine final : private node::Observer {
   void age_cluster_file() { file_created_.ms -= 2 * node::founding::kFirstDay / milliseconds(1); }
   // Sets --may-found true for all later starts, or removes the setting.
   void allow_late_bootstrap(bool allows) { may_bootstrap_late_ = allows; }
-  // Ends the process, and makes the member a new cluster, as --recover does. Returns the id of that cluster.
+  // Ends the process, and makes the member a new cluster, as `witan recover` does. Returns the id of that cluster.
   uint64_t recover();
+  // Restarts the machine once with a --recover that names this machine and `cluster`.
+  void restart_as_survivor(uint64_t cluster);
+  // True if the last such start has ended without a recovery, because the majority runs.
+  bool has_rejected_recovery() const { return has_rejected_recovery_; }
   // Sets the answer that this machine gets for the seed, until the next call.
   void set_dns(std::vector<std::string> hosts) { dns_ = std::move(hosts); }
   void set_wanted(const std::set<std::string>& names);
@@ -93,6 +97,8 @@ class Machine final : private node::Observer {
   std::string failure_;
   std::string obstacle_;
   WallTime file_created_ = clock_.wall();
+  uint64_t abandoned_cluster_ = 0;  // for the next start
+  bool has_rejected_recovery_ = false;
   bool may_bootstrap_late_ = false;
   bool restores_ = false;
   bool has_served_ = false;
