@@ -440,7 +440,7 @@ def test_promotion_names_the_places_that_need_more_than_keys_and_values(make_rec
     for prefix, place in places.items():
         mirror = ("witan", "mirror", prefix, "--to-context", b.context)
         a.execute(*mirror, "--once")
-        report = json.loads(a.execute(*mirror, "--promote", "--json", code=3 if place else 0).stdout)
+        report = json.loads(a.execute(*mirror, "--promote", "--no-wait", "--json", code=3 if place else 0).stdout)
         assert [place in caution for caution in report.get("cautions", [])] == ([True] if place else [])
 
 
@@ -490,9 +490,11 @@ def test_demotion_sets_aside_exactly_the_writes_that_the_source_never_copied(pai
     assert pair.is_equal()
     assert "no copy of this prefix of this source" in run(
         "mirror", "/b/", *pair.words[2:], "--to-prefix=/a/", "--conflicts", "--apply", code=1)
-    assert pair.conflicts("--apply") == [("applied", "written", "/a/1", "late"),
+    assert pair.conflicts("--apply") == [("set aside", "written", "/a/1", "late"),
                                          ("set aside", "leased", "/a/lock", "holder"),
                                          ("applied", "written", "/a/new", "late")]
+    assert pair.source.value(b"/a/1") == b"copied"
+    assert [row[0] for row in pair.conflicts("--apply", "--overwrite")] == ["applied", "set aside"]
     assert pairs_of(pair.source) == [(b"/a/1", b"late"), (b"/a/2", b"newer"), (b"/a/new", b"late")]
     run(*pair.words, "--promote")
     assert len(pair.conflicts("--apply", "--only=/a/lock", code=0)) == 1
@@ -514,7 +516,8 @@ def test_write_to_a_copy_is_set_aside_and_reported_until_an_operator_resolves_it
     mirror.logs("set aside")
     assert "mirror_conflicts" in b.operator.witan("status", "--json", code=None)
     assert "/config/x\tin the copy" in mirror.run(command + " --conflicts", code=3)
-    mirror.run(command + " --conflicts --apply")
+    assert "may be newer" in mirror.run(command + " --conflicts --apply", code=3)
+    mirror.run(command + " --conflicts --apply --overwrite")
     eventually(lambda: b.operator.witan("get", "/config/x") == "in the copy")
     assert "mirror_conflicts" not in b.operator.witan("status", "--json", code=None)
 
@@ -555,6 +558,31 @@ def test_promotion_raises_the_revision_above_the_source_and_ends_no_watch(make_r
         assert (watch.events(1)[0].kv.value, changed.wait(30), query.result().status) == (b"1", True, 200)
     assert states == []
     assert raise_revision(application, checkpoint) == access.DENIED
+
+
+def test_promotion_waits_for_locks_whose_ttl_the_checkpoint_lacks(pair):
+    pair.source.put(b"/a/lock", lease=pair.source.call("LeaseGrant", TTL=77).ID)
+    run(*pair.words, "--once")
+
+    def forget_the_ttl():
+        checkpoint = json.loads(pair.copy.value(CHECKPOINT))
+        assert checkpoint.pop("longest_ttl") == 77
+        pair.copy.put(CHECKPOINT, json.dumps(checkpoint).encode())
+
+    forget_the_ttl()
+    run(*pair.words, "--once")  # asks the source again, although the lock has not changed
+    forget_the_ttl()
+    pair.mirror("--promote").says("waiting 300 s")
+
+
+def test_promotion_waits_for_the_sessions_of_consul(make_recommended):
+    a, b = make_recommended(name="a").operator, make_recommended(name="b").operator
+    session = a.consul("PUT", "/v1/session/create", {"TTL": "40s"}).json["ID"]
+    assert a.consul("PUT", f"/v1/kv/pg/leader?acquire={session}", b"a").json is True
+    command = f"witan mirror /consul/pg/ --to-context {b.context}"
+    a.run(command + " --once")
+    a.start(command + " --promote")
+    a.logs("waiting 80 s")
 
 
 def test_promotion_on_etcd_says_that_fencing_tokens_may_fall(make_cluster, tmp_path):

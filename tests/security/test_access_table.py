@@ -127,6 +127,7 @@ ETCD = {
     "/witan.Archive/Read": (ROOT, call_trial, None),
     "/witan.Archive/Note": (ROOT, call_trial, None),
     "/witan.Mirrors/FindAcl": (USERS, call_trial, None),
+    "/witan.Mirrors/LongestTtl": (USERS, call_trial, None),
     "/witan.Mirrors/Promote": (USERS, call_trial, "not the checkpoint"),
     "Lock": unary(RIGHT, lambda t: {"name": t.key + b"-lock", "lease": t.empty_lease}),
     "Unlock": unary(RIGHT, lambda t: {"key": t.leader.key}),

@@ -83,6 +83,7 @@ void archive_read(Service& service, CallKey call, std::string_view message);
 void archive_note(Service& service, CallKey call, std::string_view message);
 
 // mirrors.cc
+void mirrors_longest_ttl(Service& service, CallKey call, std::string_view message);
 void mirrors_find_acl(Service& service, CallKey call, std::string_view message);
 void mirrors_promote(Service& service, CallKey call, std::string_view message);
 

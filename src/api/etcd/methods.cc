@@ -84,6 +84,7 @@ constexpr auto kMethods = [] {
       unary("/witan.Archive/Read", Gate::Backup, archive_read),
       audited(unary("/witan.Archive/Note", Gate::Backup, archive_note)),
       unary("/witan.Mirrors/FindAcl", Gate::User, mirrors_find_acl),
+      unary("/witan.Mirrors/LongestTtl", Gate::User, mirrors_longest_ttl),
       audited(unary("/witan.Mirrors/Promote", Gate::User, mirrors_promote)),
       audited(waiting("/v3lockpb.Lock/Lock", Gate::Judged, lock_lock)),
       audited(unary("/v3lockpb.Lock/Unlock", Gate::Judged, lock_unlock)),

@@ -1,4 +1,4 @@
-// witan.Mirrors/FindAcl and Promote, for `witan mirror` (docs/internals/formats/mirror.md#calls-of-witan).
+// The service witan.Mirrors, for `witan mirror` (docs/internals/formats/mirror.md#calls-of-witan).
 #include <cstddef>
 #include <optional>
 #include <string>
@@ -78,6 +78,18 @@ void mirrors_find_acl(Service& service, CallKey call, std::string_view message) 
     service.transport().reply(call, response);
   };
   service.client().read(service.caller(call), reads, node::Consistency::Linearizable, std::move(reply));
+}
+
+// The sync lets a member that lags know the session of an entry that the mirror has got from another member.
+void mirrors_longest_ttl(Service& service, CallKey call, std::string_view /*message*/) {
+  service.client().sync([&service, call](const node::Answer<store::Revision>& synced) {
+    if (!synced) return service.fail(call, status_of(synced.error()));
+    service.client().state_stats(false, [&service, call](const node::StateStats& stats) {
+      std::string response;
+      FieldWriter(response).sint(1, (stats.longest_lock_ttl_ms + 999) / 1000);
+      service.transport().reply(call, response);
+    });
+  });
 }
 
 // Only a caller who may write the records of mirrors can raise the revision. An application must not, because some

@@ -44,6 +44,7 @@ struct StateStats {
   int64_t memory_bytes = 0;
   size_t sessions = 0;
   size_t session_keys = 0;  // ephemeral znodes
+  int64_t longest_lock_ttl_ms = 0;
   struct Session {
     store::LeaseId id;
     int64_t timeout_ms = 0;

@@ -14,7 +14,6 @@ namespace witan::mirror {
 namespace {
 
 constexpr size_t kMostNamedPlaces = 20;
-constexpr std::string_view kDefaultConsulRoot = "/consul/";
 
 // ZooKeeper appends ten digits. The leading zero tells them from a Unix time.
 bool ends_with_sequence(std::string_view key) {
@@ -79,8 +78,8 @@ std::vector<std::string> Cautions::sentences() const {
   }
   if (has_consul_entries_) {
     out.emplace_back(
-        "Consul's entries have lost their flags and sessions, so copied locks never end: delete those entries, such as "
-        ".lock and Patroni's leader");
+        "Consul's entries have lost their flags and sessions, so those that a session held are not deleted: delete "
+        "them, such as .lock and Patroni's leader");
   }
   return out;
 }

@@ -20,12 +20,23 @@ inline constexpr uint64_t kLostSource = 0;
 // A longer lease rarely holds a lock. A restore holds writes for no longer, either (core B6).
 inline constexpr int64_t kLongestLockTtlS = 300;
 
+// Consul's entries show no lease, although sessions lock them.
+inline constexpr std::string_view kDefaultConsulRoot = "/consul/";
+inline bool may_have_consul_entries(std::string_view prefix) {
+  return prefix.starts_with(kDefaultConsulRoot) || kDefaultConsulRoot.starts_with(prefix);
+}
+
 struct Checkpoint {
   // Whether the copy is a whole state of the source, at `target` or later.
   bool has_reached(client::Revision target) const { return revision >= target && !partial; }
   // Whether the copy may have changes that a source with this revision lacks.
   bool is_ahead_of(client::Revision source) const {
     return std::max(partial ? revision + 1 : revision, comparing) > source;
+  }
+  // The time for which a client of a lost source may count on a lock in the prefix.
+  int64_t lock_lifetime_s() const {
+    const bool may_have_locks = lease != 0 || may_have_consul_entries(prefix);
+    return longest_ttl_s == 0 && may_have_locks ? kLongestLockTtlS : longest_ttl_s;
   }
 
   uint64_t cluster = 0;            // the id of the source
@@ -41,7 +52,9 @@ struct Checkpoint {
   // In the destination: each value of the copy up to this revision was written by a mirror, or is set aside (audit.h).
   // 0: the checkpoint is from a release without this field.
   client::Revision checked = 0;
-  int64_t longest_ttl_s = 0;  // among the source's leases that had keys in the prefix; at most kLongestLockTtlS
+  // Among the source's leases and sessions that had keys in the prefix; at most kLongestLockTtlS. 0: no mirror has
+  // asked for a TTL.
+  int64_t longest_ttl_s = 0;
 };
 
 inline constexpr std::string_view kMirrorRecords = wire::kMirrorFolders;

@@ -41,9 +41,8 @@ Copier::Copier(const Clusters& clusters, Start start, Progress& progress, const 
       stored_at_(start.found.copies.own.stored.mod_revision), committed_at_(clusters.loop().now()),
       source_is_lost_(checkpoint_.is_ahead_of(start.found.source.revision)),
       comparison_reason_(std::move(start.beginning.comparison_reason)),
-      inquiry_(clusters, !start.drops_acls, stored_checkpoint(start.found).longest_ttl_s),
-      authorship_(start.checked, stored_at_), milestone_(Milestone{start.found.begun, start.found.source.revision}),
-      timer_(clusters.loop()) {
+      inquiry_(clusters, !start.drops_acls, stored_checkpoint(start.found)), authorship_(start.checked, stored_at_),
+      milestone_(Milestone{start.found.begun, start.found.source.revision}), timer_(clusters.loop()) {
   progress_.source_revision = start.found.source.revision;
   progress_.destination_revision = start.found.destination_revision;
   if (comparison_reason_.empty() && !source_is_lost_) {
@@ -63,15 +62,15 @@ void Copier::proceed() {
   if (busy_) return;
   if (source_is_lost_) return give_up_source();
   if (needs_audit()) return audit();
-  if (on_finished_) return has_unrecorded_audit_ ? record_audit() : std::exchange(on_finished_, nullptr)();
+  if (on_finished_) return has_unrecorded_audit_ ? record_findings() : std::exchange(on_finished_, nullptr)();
   if (watch_ != nullptr && changes_.bytes() < kMaxWaitingBytes / 2) watch_->resume();
   // The changes that have arrived come before a comparison, so that the order holds.
-  if (!changes_.empty() && changes_.released() == 0) return inquire();
+  if (inquiry_.has_questions() || (!changes_.empty() && changes_.released() == 0)) return inquire();
   if (!changes_.empty()) return needs_lease_ ? grant_lease() : commit();
   if (!comparison_reason_.empty()) return start_comparison();
   if (comparison_) return continue_comparison();
   if (received_ > checkpoint_.revision && clusters_.loop().now() - committed_at_ >= kQuietInterval) return commit();
-  if (has_unrecorded_audit_) return record_audit();
+  if (has_unrecorded_audit_ || inquiry_.longest_ttl_s() > checkpoint_.longest_ttl_s) return record_findings();
   note_progress(received_);
 }
 
@@ -193,12 +192,14 @@ void Copier::audit() {
   audit_.emplace(clusters_, authorship_, right_to_write(), std::move(handlers));
 }
 
-void Copier::record_audit() {
+void Copier::record_findings() {
   CHECK(train_.empty() && changes_.empty());
   busy_ = true;
   train_sent_ = clusters_.loop().now();
   Checkpoint next = checkpoint_;
   next.checked = authorship_.checked();
+  // While questions are open, the TTL may be too short.
+  if (!inquiry_.has_questions()) next.longest_ttl_s = inquiry_.longest_ttl_s();
   send({.checkpoint = std::move(next)}, right_to_write());
 }
 

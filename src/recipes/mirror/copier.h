@@ -108,8 +108,8 @@ class Copier {
 
   bool needs_audit() const;
   void audit();
-  // Writes the stored checkpoint again, with the checked revision of the last audit.
-  void record_audit();
+  // Writes the stored checkpoint again, with the checked revision of the last audit, and the longest TTL.
+  void record_findings();
   // Releases the waiting changes when the source has answered the questions about them.
   void inquire();
 

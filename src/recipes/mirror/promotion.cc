@@ -70,8 +70,8 @@ void raise_revision(client::Api& destination, const std::string& prefix, const C
 // ended the lease of the copy.
 void await_source_leases(client::Api& destination, const PromotionOptions& options, const Checkpoint& last,
                          client::Api::Done<void> done) {
-  if (!options.waits || last.longest_ttl_s == 0) return done(Result<>());
-  auto wait = [&destination, log = options.log, ttl_s = last.longest_ttl_s,
+  if (!options.waits || last.lock_lifetime_s() == 0) return done(Result<>());
+  auto wait = [&destination, log = options.log, ttl_s = last.lock_lifetime_s(),
                done = std::move(done)](const Result<client::LeaseKeepAliveResponse>& lease) mutable {
     if (!lease) return done(described("destination", lease.error()));
     if (lease->ttl == 0) return done(Result<>());
@@ -80,7 +80,7 @@ void await_source_leases(client::Api& destination, const PromotionOptions& optio
     env::Loop& loop = destination.loop();
     loop.call_at(loop.now() + seconds(ttl_s), [done = std::move(done)]() mutable { done(Result<>()); });
   };
-  if (last.lease == 0) return wait(client::LeaseKeepAliveResponse{.ttl = last.longest_ttl_s});
+  if (last.lease == 0) return wait(client::LeaseKeepAliveResponse{.ttl = last.lock_lifetime_s()});
   destination.keep_alive({.id = last.lease}, kRequestTimeout, std::move(wait));
 }
 

@@ -392,7 +392,7 @@ FakeEtcd::Reply FakeEtcd::execute(std::string_view method, std::string_view requ
   Reply reply;
   if (denied_.contains(method)) return {wire::GrpcStatus::PermissionDenied, "etcdserver: permission denied"};
   if (method == "Explain") return {wire::GrpcStatus::Unimplemented, "unknown service witan.Access"};
-  if (method == "FindAcl" || method == "Promote") {
+  if (method == "FindAcl" || method == "LongestTtl" || method == "Promote") {
     return {wire::GrpcStatus::Unimplemented, "unknown service witan.Mirrors"};
   }
   if (method == "Authenticate") return authenticate(parse<AuthenticateRequest>(request));

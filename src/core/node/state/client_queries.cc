@@ -63,6 +63,7 @@ StateStats count_state(const store::Store& store, const raft::Configuration& con
   out.memory_bytes = usage.memory_bytes;
   out.sessions = usage.sessions;
   out.session_keys = usage.session_keys;
+  out.longest_lock_ttl_ms = store.longest_lock_ttl_ms();
   for (const raft::Member& member : configuration.members) {
     ++(configuration.is_learner(member.id) ? out.learners : out.voters);
   }

@@ -36,27 +36,48 @@ Result<ConflictAction> choose_conflict_action(MirrorProcess& process, const Argu
               "the destination has no copy of this prefix of this source; use the clusters and prefixes of the mirror");
 }
 
-// The record is deleted last, so that an interrupted command loses no value. A record that a mirror has replaced
-// meanwhile stays.
-Result<> resolve_conflict(MirrorProcess& process, ConflictAction action, const client::KeyValue& record,
-                          const mirror::Conflict& conflict) {
+struct ConflictSelection {
+  std::vector<std::string> keys;  // empty: all
+  bool overwrites = false;        // --apply may replace another value
+};
+
+// Returns false if the key has another value, which stays. The two clusters have no common order, so that value may
+// be the newer one.
+Result<bool> apply_conflict(MirrorProcess& process, bool to_source, const mirror::Conflict& conflict, bool overwrites) {
   const mirror::Clusters clusters = process.clusters();
+  const std::string key = to_source ? clusters.prefixes.original_of(conflict.key) : conflict.key;
+  client::TxnRequest request{.success = {{client::PutRequest{.key = key, .value = conflict.value}}},
+                             .failure = {{client::RangeRequest{.key = key}}}};
+  if (!overwrites) request.compare = {client::Compare::version(key, client::CompareResult::Equal, 0)};
+  const auto response = process.await<client::TxnResponse>([&](const auto& end) {
+    (to_source ? clusters.source : clusters.destination).txn(request, mirror::kRequestTimeout, end);
+  });
+  if (!response) return mirror::described(to_source ? "source" : "destination", response.error());
+  if (response->succeeded) return true;
+  const client::RangeResponse* const present = response->range(0);
+  return present != nullptr && std::ranges::contains(present->kvs, conflict.value, &client::KeyValue::value);
+}
+
+// Returns false if the conflict stays. The record is deleted last, so that an interrupted command loses no value. A
+// record that a mirror has replaced meanwhile stays.
+Result<bool> resolve_conflict(MirrorProcess& process, ConflictAction action, const ConflictSelection& selection,
+                              const client::KeyValue& record, const mirror::Conflict& conflict) {
+  if (action == ConflictAction::List) return false;
   if (action != ConflictAction::Drop) {
-    const bool to_source = action == ConflictAction::ApplyToSource;
-    const client::PutRequest put{.key = to_source ? clusters.prefixes.original_of(conflict.key) : conflict.key,
-                                 .value = conflict.value};
-    const auto written = process.await<client::PutResponse>([&](const auto& end) {
-      (to_source ? clusters.source : clusters.destination).put(put, mirror::kRequestTimeout, end);
-    });
-    if (!written) return mirror::described(to_source ? "source" : "destination", written.error());
+    // A lock would return without its lease, and an uncertain value may be an old one of the source.
+    if (selection.keys.empty() && conflict.kind != mirror::Conflict::Kind::Written) return false;
+    const bool is_applied =
+        TRY(apply_conflict(process, action == ConflictAction::ApplyToSource, conflict, selection.overwrites));
+    if (!is_applied) return false;
   }
+  const mirror::Clusters clusters = process.clusters();
   const client::TxnRequest removal{
       .compare = {client::Compare::mod_revision(record.key, client::CompareResult::Equal, record.mod_revision)},
       .success = {{client::DeleteRangeRequest{.key = record.key}}}};
   const auto removed = process.await<client::TxnResponse>(
       [&](const auto& end) { clusters.destination.txn(removal, mirror::kRequestTimeout, end); });
   if (!removed) return mirror::described("destination", removed.error());
-  return {};
+  return true;
 }
 
 std::string conflict_line(const mirror::Conflict& conflict, ConflictAction action, bool json) {
@@ -77,10 +98,9 @@ struct ConflictTally {
   size_t left = 0;
 };
 
-Result<ConflictTally> visit_conflicts(MirrorProcess& process, ConflictAction action,
-                                      const std::vector<std::string>& keys, bool json) {
+Result<ConflictTally> visit_conflicts(MirrorProcess& process, ConflictAction action, const ConflictSelection& selection,
+                                      bool json) {
   const std::string& prefix = process.prefixes().destination;
-  const bool applies = action == ConflictAction::ApplyToSource || action == ConflictAction::ApplyToCopy;
   client::Pager pager(process.destination(), mirror::conflicts_range(prefix), client::Pager::Revisions::Latest);
   ConflictTally tally;
   while (!pager.finished()) {
@@ -90,13 +110,10 @@ Result<ConflictTally> visit_conflicts(MirrorProcess& process, ConflictAction act
     for (const client::KeyValue& record : page->kvs) {
       const std::optional<mirror::Conflict> conflict = mirror::Conflict::of_record(record);
       if (!conflict || !conflict->key.starts_with(prefix)) continue;
-      if (!keys.empty() && !std::ranges::contains(keys, conflict->key)) continue;
-      // A lock would return without its lease, and an uncertain value may be an old one of the source.
-      const bool needs_name = applies && keys.empty() && conflict->kind != mirror::Conflict::Kind::Written;
-      const ConflictAction taken = needs_name ? ConflictAction::List : action;
-      if (taken != ConflictAction::List) TRY(resolve_conflict(process, taken, record, *conflict));
-      ++(taken == ConflictAction::List ? tally.left : tally.resolved);
-      print_output(conflict_line(*conflict, taken, json));
+      if (!selection.keys.empty() && !std::ranges::contains(selection.keys, conflict->key)) continue;
+      const bool is_resolved = TRY(resolve_conflict(process, action, selection, record, *conflict));
+      ++(is_resolved ? tally.resolved : tally.left);
+      print_output(conflict_line(*conflict, is_resolved ? action : ConflictAction::List, json));
     }
   }
   return tally;
@@ -108,7 +125,8 @@ int run_conflicts(MirrorProcess& process, const ClientCommand& command, const Ar
   const Result<ConflictAction> action = choose_conflict_action(process, arguments);
   if (!action) return process.print_failure("apply the conflicts", action.error());
   const std::string_view task = *action == ConflictAction::List ? "list the conflicts" : "resolve the conflicts";
-  const Result<ConflictTally> tally = visit_conflicts(process, *action, arguments.all("--only"), command.json);
+  const ConflictSelection selection{.keys = arguments.all("--only"), .overwrites = arguments.has("--overwrite")};
+  const Result<ConflictTally> tally = visit_conflicts(process, *action, selection, command.json);
   const int printed = print_now("");
   if (!tally) return process.print_failure(task, tally.error());
   if (*action != ConflictAction::List && tally->resolved + tally->left == 0) {
@@ -117,7 +135,8 @@ int run_conflicts(MirrorProcess& process, const ClientCommand& command, const Ar
   if (tally->left == 0 || printed != kDone) return printed;
   print_error(*action == ConflictAction::List
                   ? "witan: add --apply to write these values to the cluster that the applications use, or --drop"
-                  : "witan: leased and uncertain values are applied only if --only names their keys");
+                  : "witan: some values were not applied. Add --overwrite to replace the present value of a key, "
+                    "which may be newer. Leased and uncertain values also need --only with their keys");
   return kCopyNeedsAttention;
 }
 
