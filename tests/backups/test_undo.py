@@ -96,6 +96,7 @@ def test_history_and_reads_of_the_past(recommended):
     for wrong in ("yesterday", "0", "2030-13-01 00:00", "infinite-future"):
         assert "expected a revision" in run("undo", "/past/", "--to", wrong, code=2)
     assert "there is no revision" in run("undo", "/past/", "--to", 1 << 60, code=1)
+    assert "at which this cluster began" in run("undo", "/past/", "--to", 1 << 40, code=1)
     assert "before the first write" in run("undo", "/past/", "--to", "2d", "--yes", code=1)
     assert "time zone" in run("undo", "/past/", "--to", "2999-01-01 00:00", code=1)
 

@@ -18,6 +18,10 @@ namespace {
 constexpr size_t kExaminedChanges = 4096;
 
 Error before_history(const store::Past& past) {
+  if (past.time_of(past.oldest()).ms == 0) {
+    return {Code::OutOfRange,
+            fmt::format("the history is compacted up to revision {}, at which this cluster began", past.oldest())};
+  }
   return {Code::OutOfRange, fmt::format("the history is compacted up to revision {} of {}", past.oldest(),
                                         wire::time_text(past.time_of(past.oldest())))};
 }
