@@ -196,7 +196,8 @@ void read_security(const MetricsAnswer& answer, MemberStatus& status) {
 void read_membership(std::string_view page, MemberStatus& status) {
   status.voters = whole_metric(page, R"(witan_members{role="voter"})").value_or(0);
   status.spare = metric(page, "witan_member_is_spare") == 1;
-  status.may_found = metric(page, "witan_member_may_found") == 1;
+  // In 0.6.0, the metric is 1 by default.
+  status.may_found = metric(page, "witan_member_may_found") == 1 && !status.witan_version.starts_with("0.6.");
   status.may_restore = metric(page, "witan_member_may_restore") == 1;
   status.missing_at_seeds = metric(page, "witan_member_at_seeds") == 0;
   for (const Sample& seed : samples_of(page, "witan_seed_has_other_key"))
