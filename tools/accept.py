@@ -68,8 +68,9 @@ def build_release(commit: str) -> None:
             source.mkdir(parents=True, exist_ok=True)
             archive = subprocess.check_output(["git", "-c", "safe.directory=*", "archive", commit], cwd=ROOT)
             subprocess.run(["tar", "-x"], input=archive, cwd=source, check=True)
-            debian_first = os.environ | {"PATH": f"/usr/bin:{os.environ['PATH']}"}  # for the compilers of its time
-            subprocess.check_output(["cmake", "--preset", "release", "-DWITAN_TESTS=OFF"], cwd=source, env=debian_first)
+            needs_debian_tools = RELEASES[commit] < 13  # before 0.6.0
+            tools = os.environ | ({"PATH": f"/usr/bin:{os.environ['PATH']}"} if needs_debian_tools else {})
+            subprocess.check_output(["cmake", "--preset", "release", "-DWITAN_TESTS=OFF"], cwd=source, env=tools)
         subprocess.run(["ninja", "-C", "build/release", "-j", project.JOBS, "witan"], cwd=source, check=True)
     except subprocess.CalledProcessError as error:
         raise Failed(f"the release {commit} was not built; the clone must have its whole history: {error}") from error
