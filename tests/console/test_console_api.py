@@ -47,6 +47,7 @@ CALLS = [
     ("datacenters", {}),
     ("instances", {"service": "web"}),
     *(("sessions", {"kind": kind}) for kind in ("etcd", "zookeeper", "consul")),
+    ("logout", {}),  # last, because it ends a login to the console
 ]
 
 
@@ -71,7 +72,7 @@ def check_that_secrets_are_kept(address, token, etcd):
 
 def test_table_of_calls_has_every_endpoint():
     source = (harness.REPOSITORY / "src/api/console/console.cc").read_text()
-    assert set(re.findall(r'\{"(\w+)", \w+\}', source)) == {name for name, _ in CALLS} | {"logout"}
+    assert set(re.findall(r'\{"(\w+)", \w+\}', source)) == {name for name, _ in CALLS}
 
 
 def test_no_call_shows_or_changes_a_key_without_the_right(tmp_path):
@@ -96,7 +97,7 @@ def test_no_call_shows_or_changes_a_key_without_the_right(tmp_path):
             if name != "write" and b"secret" in decoded(ask(server.consul_listen, name, body, root.token))
         }
         without_secrets = {"visitor", "login", "cluster", "count", "write", "services", "datacenters", "end_session"}
-        assert shown == {name for name, _ in CALLS} - without_secrets - {"restore"}
+        assert shown == {name for name, _ in CALLS} - without_secrets - {"restore", "logout"}
 
         assert ask(server.endpoint, "cluster").status == 403
         assert ask(server.endpoint, "write", put(b"/consul/own"), alice.token).json["succeeded"]

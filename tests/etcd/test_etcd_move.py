@@ -5,6 +5,7 @@ import json
 import os
 import random
 import struct
+import time
 
 import grpc
 import pytest
@@ -126,11 +127,12 @@ def test_open_snapshot_is_secured_and_its_export_returns_with_a_hold(saved, make
     report = operator.witan("export", "etcd", "back.db")
     assert "users without a password" in report and "`witan quota` are left out: 1" in report
     lost = root.put(b"k", b"lost").header.revision
+    clock_us = time.time_ns() // 1000  # above every revision of the old cluster
 
     member.wipe()
     cluster.start("--restore-from ../ops/back.db --hold-writes 100ms")
     assert shop.witan("get", "k") == "new"
-    assert json.loads(shop.witan("put", "k", "again", "--json", "--timeout=30s"))["revision"] > lost
+    assert json.loads(shop.witan("put", "k", "again", "--json", "--timeout=30s"))["revision"] > clock_us > lost
     operator.witan("get", "lock", code=4)
     operator.witan("grant", "shop", "--renew", "--write", "/consul/")
     operator.witan("consul", "kv", "put", "-context=shop.context", "a", "1")

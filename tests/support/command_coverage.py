@@ -21,13 +21,14 @@ EXEMPT = {
     # These use only files.
     "cert", "check", "cluster", "completion", "context", "help", "import etcd", "import zookeeper", "key", "recover",
     "restore", "version", "consul keygen", "consul snapshot inspect", "consul tls", "consul validate", "consul version",
-    # Always ends with 3 there, because ZooKeeper cannot keep the access control.
-    "export zookeeper",
     # These start a server with the settings of an original.
     "etcd", "zookeeper", "consul agent",
     # Only `consul agent` allows these. Here, a context names the servers, and `witan member` changes them.
     "consul join", "consul operator raft remove-peer",
 }
+
+# The exit code of a success there, if it is not 0. ZooKeeper cannot keep the access control.
+SUCCESS = {"export zookeeper": 3}
 
 _started = []  # pairs of a command and its process, until the process has ended
 
@@ -73,7 +74,7 @@ def missing(succeeded):
 def pytest_runtest_makereport():
     """Adds the commands to the report, because pytest-xdist passes reports to its first process."""
     report = (yield).get_result()
-    report.commands = sorted({command for command, process in _started if process.returncode == 0})
+    report.commands = sorted({name for name, process in _started if process.returncode == SUCCESS.get(name, 0)})
     _started[:] = [(command, process) for command, process in _started if process.returncode is None]
 
 

@@ -237,7 +237,7 @@ TEST_F(QueueTest, ClosingTheSessionEndsAttemptsAndReleasesTheLock) {
 }
 
 // As `./dev bench library --parts sessions`, without a server. Sessions that wait for long also send keep-alives,
-// which do not count.
+// at most one in 20 s.
 TEST(QueueLoadTest, ManySessionsOfOneConnectionLockInOrderWithSixRequestsEach) {
   constexpr size_t kSessions = 10'000;
   env::testing::TestLoop loop;
@@ -257,7 +257,9 @@ TEST(QueueLoadTest, ManySessionsOfOneConnectionLockInOrderWithSixRequestsEach) {
       session.queue().leave(place->ticket, [&session] { session.close(); });
     });
   }
+  const Instant begun = loop.now();
   ASSERT_TRUE(loop.run_until([&] { return locked == kSessions && etcd.leases() == 0; }));
+  EXPECT_LE(etcd.requests("LeaseKeepAlive"), kSessions * static_cast<size_t>((loop.now() - begun) / seconds(20)));
   EXPECT_LE(etcd.requests() - etcd.requests("LeaseKeepAlive"), 6 * kSessions);
 }
 

@@ -168,6 +168,10 @@ class Commands:
             command["txn"]["despite_quota"] = self.rarely(2)
         if "txn" in command and self.level >= 11:
             command["txn"]["despite_prefixes"] = self.rarely(3)
+        if "txn" in command and self.level >= 14:
+            command["txn"]["despite_hold"] = self.rarely(3)
+        if self.level >= 14 and self.rarely(300):
+            command = {"restore_step": {"kind": 3, "key": self.rng.choice(PATHS)}}  # a promotion
         if "revert" in command and self.level >= 11:
             command["revert"]["memory_ceiling"] = self.rng.choice([0, 1000, 10**9])
         if "lease_grant" in command:
