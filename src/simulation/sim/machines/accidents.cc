@@ -188,10 +188,11 @@ void recover_by_mistake(Site& site) {
     site.violate("successor", "--recover has started a second cluster beside the majority");
   recovered.recover();
   recovered.start();
-  site.run_for(node::kShortestDefaultHold + seconds(8));
-  // As after a restore at another site, the name may lead only to the new cluster.
+  // As after a restore at another site, the name may lead only to the new cluster. It changes before the long pause, so
+  // that the new cluster has forgotten what it saw at its former seeds when it is asked.
   if (site.rng.chance(1, 2)) site.sole_seed = &recovered;
   for (Machine& machine : site.machines) machine.set_dns(site.present_addresses());
+  site.run_for(node::kShortestDefaultHold + seconds(8));
   site.expect(recovered, {.conditions = {"two_clusters"}});
   site.expect(*members.front(), {.faulty = {recovered.name()}, .conditions = {"two_clusters"}});
   site.sole_seed = nullptr;
