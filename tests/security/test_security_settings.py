@@ -248,14 +248,12 @@ def test_policies_mean_what_they_mean_in_consul(is_witan, authority, consul):
         assert {rules: rights_of(rules) for rules in POLICIES} == POLICIES
 
 
-@pytest.mark.accept
-@pytest.mark.released
+@pytest.mark.long
 def test_upgrade_corrects_a_stored_policy(tmp_path):
-    with releases.members(1, tmp_path, "--bcrypt-cost=4") as cluster:
-        member = cluster[0].run("d5b3b0e").wait_ready()
-        with access.Callers(member) as callers:
-            holder = callers.consul_token("twice", 'acl = "write"\nacl = "read"')
-            assert holder.consul("PUT", "acl/token", {}).status == 200
-            member.run(None).wait_ready()
+    """The recorded policy has `acl = "write"` and then `acl = "read"`, and its token could create tokens."""
+    with releases.members(1, tmp_path, "--bcrypt-cost=4") as (member,):
+        releases.unpack("d5b3b0e-policy", member.directory)
+        member.run(None).wait_ready()
+        with access.Caller(member, token=(member.directory / "token").read_text()) as holder:
             eventually(lambda: holder.consul("PUT", "acl/token", {}).status == 403)
             assert holder.consul("GET", "acl/policies").status == 200

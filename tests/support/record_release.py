@@ -10,7 +10,7 @@ The release must be in levels.json, and built by `./dev accept upgrade`. Without
     seeds     the digests of further random logs and of their states
     library   the library's symbols, and the forms of its recipes' keys
 
-The further kind `alarm` is a directory that does not show its release.
+The further kind `alarm` is a directory that does not show its release, and `policy` has a policy that repeats a rule.
 """
 
 import contextlib
@@ -25,6 +25,7 @@ import zk_client as zk
 from clusters import sites
 from earlier import released_state as state
 from earlier import random_commands, released_library, releases, replay
+from scenes import access
 from waiting import eventually
 
 SEEDS = range(1, 26)
@@ -141,9 +142,20 @@ def record_alarm(release, directory):
         releases.pack(f"{release}-alarm", member.directory, "data")
 
 
+def record_policy(release, directory):
+    """The release let the stronger of two rules win, so the token may write ACLs."""
+    with releases.members(1, directory, "--bcrypt-cost=4") as (member,):
+        with access.Callers(member.run(release).wait_ready()) as callers:
+            holder = callers.consul_token("twice", 'acl = "write"\nacl = "read"')
+            assert holder.consul("PUT", "acl/token", {}).status == 200
+        member.stop()
+        (member.directory / "token").write_text(holder.token)
+        releases.pack(f"{release}-policy", member.directory, "data", "token")
+
+
 if __name__ == "__main__":
     recorders = {"data": record_data, "cluster": record_cluster, "log": record_log, "seeds": record_seeds,
-                 "library": record_library, "alarm": record_alarm}
+                 "library": record_library, "alarm": record_alarm, "policy": record_policy}
     for kind in sys.argv[2:] or ["data", "cluster", "log", "seeds", "library"]:
         with tempfile.TemporaryDirectory() as temporary:
             recorders[kind](sys.argv[1], pathlib.Path(temporary))

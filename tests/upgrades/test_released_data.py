@@ -60,8 +60,8 @@ def check_behaves(member, facts):
             check_registry_behaves(member, part)
 
 
-def newest_in_short_run(suffix):
-    *older, newest = releases.with_file(suffix)
+def newest_in_short_run():
+    *older, newest = releases.LEVELS
     return [*harness.in_long_run(*older), newest]
 
 
@@ -81,7 +81,7 @@ def test_released_data_opens_whole(member, release, kind):
     check_behaves(member, recorded["facts"])
 
 
-@pytest.mark.parametrize("release", newest_in_short_run("cluster.tar.xz"))
+@pytest.mark.parametrize("release", newest_in_short_run())
 def test_stopped_cluster_opens_whole_and_its_last_member_catches_up(tmp_path, release):
     """n1 and n3 start first, so the quorum needs the member that is behind. Only n2 has a snapshot."""
     with sites.alone(), releases.members(3, tmp_path, *state.FLAGS, kind=releases.FixedMember) as cluster:
@@ -127,7 +127,7 @@ def test_recorded_log_gives_the_released_state(tmp_path, release):
     assert equal, "new behaviour of apply needs a new feature level (src/core/store/feature_level.h)"
 
 
-@pytest.mark.parametrize("release", newest_in_short_run("seeds.json"))
+@pytest.mark.parametrize("release", newest_in_short_run())
 @pytest.mark.parametrize("seeds", [slice(1), *harness.in_variants_run(slice(1, None))], ids=["first", "others"])
 def test_logs_of_recorded_seeds_give_the_released_state(tmp_path, release, seeds):
     for seed, recorded in list(json.loads((releases.FILES / f"{release}-seeds.json").read_text()).items())[seeds]:
