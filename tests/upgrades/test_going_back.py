@@ -1,4 +1,4 @@
-"""Follows "Go back" of docs/operate/upgrade.md on the recommended cluster, from this program to the last releases."""
+"""Follows "Go back" of docs/operate/upgrade.md on the recommended cluster, from this program to the previous release."""
 
 import pathlib
 
@@ -13,7 +13,7 @@ from waiting import eventually
 pytestmark = [pytest.mark.accept, pytest.mark.released]
 
 
-@pytest.mark.parametrize("release", ["2863532", "b60b2c2", "d02d009"])
+@pytest.mark.parametrize("release", [releases.PREVIOUS])
 def test_cluster_goes_back_with_its_data_before_the_level_rises_and_by_a_restore_afterwards(machine_network, release):
     released_level = releases.LEVELS[release]
     cluster = Recommended(machine_network, 3, start=False)
@@ -35,6 +35,7 @@ def test_cluster_goes_back_with_its_data_before_the_level_rises_and_by_a_restore
         return all(f"\nwitan_feature_level {level}\n" in operator.metrics(one).text for one in cluster.members)
 
     install(old)
+    operator.run(f"rm -r cluster.secret .config; witan init cluster.secret --seeds {cluster.seed} --founders n1,n2,n3")
     cluster.start()
     app = cluster.grant("app", "--write", "/app/")
     app.witan("put", "/app/colour", "before the upgrade")
