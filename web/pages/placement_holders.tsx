@@ -15,8 +15,7 @@ type Presence = "online" | "not online" | "failed" | "stopping" | "absent" | "st
 function presenceOf(placement: Placement, partition: number, holder: Holder): Presence {
   const participant = placement.byId.get(holder.id);
   if (participant?.incarnation === undefined) return "absent";
-  const matchesAnyStorage = !placement.strict && holder.storage === "";
-  if (!matchesAnyStorage && holder.storage !== asText(participant.profile.storage)) return "storage replaced";
+  if (holder.storage !== "" && holder.storage !== asText(participant.profile.storage)) return "storage replaced";
   const state = participant.replicas.get(partition)?.state ?? "";
   if (placement.serving.includes(state)) return "online";
   if (state === "error") return "failed";
@@ -52,9 +51,11 @@ export function HolderNotices(props: { placement: Placement; name: Bytes; served
     // A skipped holder has missed a comparison. If the holder returns with newer data, the primary lacks writes.
     if (skipped.some((each) => each.hasNewerData)) stopped.push(partition);
     else if (skipped.length > 0) skipping.push(partition);
-    // Other placements wait only during the delay of an absent holder, and not with a single replica.
+    // Without declared data, a partition waits only during the delay of an absent holder, and not with one replica.
     const mayWait =
-      placement.strict || (placement.hasPrimaries && placement.replicas > 1 && presences.includes("absent"));
+      placement.strict ||
+      holders.some((holder) => holder.storage !== "") ||
+      (placement.hasPrimaries && placement.replicas > 1 && presences.includes("absent"));
     if (mayWait && !served.has(partition) && !canStart) waiting.push(partition);
     else if (placement.strict && online < placement.minHolders) lacking.push(partition);
     // The first start makes epoch 1. Each later epoch began without the data of the epoch before.
@@ -64,13 +65,9 @@ export function HolderNotices(props: { placement: Placement; name: Bytes; served
     <>
       {waiting.length > 0 && (
         <Notice tone="bad">
-          Waiting for a holder: {named(waiting)}. Start or reset the holders below.{" "}
-          {placement.strict && (
-            <>
-              If their data is gone for good, this command starts without it, and may lose acknowledged writes:{" "}
-              <code>witan placement set {quoted(name)} --accept-data-loss all</code>
-            </>
-          )}
+          Waiting for a holder: {named(waiting)}. Start or reset the holders below. If their data is gone for good, this
+          command starts without it, and may lose acknowledged writes:{" "}
+          <code>witan placement set {quoted(name)} --accept-data-loss all</code>
         </Notice>
       )}
       {stopped.length > 0 && (

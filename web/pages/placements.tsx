@@ -14,10 +14,17 @@ import { Heading, Names } from "./recipes";
 const COLUMNS = 32; // partitions of one grid
 const ROWS = 200;
 
-/** A drain is complete when the participant has no replica left. The drain stays while the participant is absent. */
-function stateOf({ incarnation, profile, drain, replicas }: Participant): [Tone, string] {
-  if (incarnation === undefined) return ["bad", drain ? "absent, drained" : "absent"];
-  if (drain) return ["warn", replicas.size > 0 ? "draining" : "drained"];
+/** The ids of the holders that have named their storage. Such a holder has data even while it has no replica. */
+function holdersWithData({ data, strict }: Placement): Set<Bytes> {
+  const holders = [...data.values()].flatMap((each) => each.holders);
+  return new Set(holders.filter(({ storage }) => strict || storage !== "").map(({ id }) => id));
+}
+
+/** A drain is complete when the participant has no replica and no data left. The drain stays during an absence. */
+function stateOf({ id, incarnation, profile, drain, replicas }: Participant, holders: Set<Bytes>): [Tone, string] {
+  const hasData = holders.has(id);
+  if (incarnation === undefined) return ["bad", drain ? `absent, ${hasData ? "draining" : "drained"}` : "absent"];
+  if (drain) return ["warn", replicas.size > 0 || hasData ? "draining" : "drained"];
   return profile.leaving === true ? ["warn", "leaving"] : ["good", "live"];
 }
 
@@ -175,11 +182,11 @@ function PlacementPage({ name, first }: { name: Bytes; first: number }): JSX.Ele
       const done = await write([{ key, modified }], [{ key, delete: true }]).finally(live.refresh);
       if (!done) throw new Error("nothing was enabled, because the drain has changed meanwhile");
     });
-  const row = (one: Participant, { states }: Placement): JSX.Element => (
+  const row = (one: Participant, { states }: Placement, holders: Set<Bytes>): JSX.Element => (
     <tr key={one.id}>
       <th scope="row">{show(one.id)}</th>
       <td>
-        <Badge tone={stateOf(one)[0]}>{stateOf(one)[1]}</Badge>
+        <Badge tone={stateOf(one, holders)[0]}>{stateOf(one, holders)[1]}</Badge>
       </td>
       <td>{visible(asText(one.profile.zone))}</td>
       <td className="code">{visible(asText(one.profile.address))}</td>
@@ -196,6 +203,10 @@ function PlacementPage({ name, first }: { name: Bytes; first: number }): JSX.Ele
       </td>
     </tr>
   );
+  const rows = (placement: Placement): JSX.Element[] => {
+    const holders = holdersWithData(placement);
+    return placement.participants.map((one) => row(one, placement, holders));
+  };
   const closeDrain = (): void => {
     setDrained(undefined);
     live.refresh();
@@ -226,7 +237,7 @@ function PlacementPage({ name, first }: { name: Bytes; first: number }): JSX.Ele
               "Action",
             ]}
           >
-            {placement.participants.map((one) => row(one, placement))}
+            {rows(placement)}
           </Table>
         </>
       )}

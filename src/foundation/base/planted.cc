@@ -113,6 +113,8 @@ constexpr std::array kBugs = {
     BugInfo{Bug::DropBeforeAdd, "drop-before-add", "A planned move drops the old replica before the new one serves."},
     BugInfo{Bug::HoldersIgnored, "holders-ignored",
             "A replica becomes the primary although it does not have the data."},
+    BugInfo{Bug::DeclaredDataReplaced, "declared-data-replaced",
+            "A partition that is not strict starts again without the holders that have named their storage."},
     BugInfo{Bug::HoldersNotAwaited, "holders-not-awaited",
             "after an outage, a partition compares only the versions of the present holders"},
     BugInfo{Bug::NewerHolderOverwritten, "newer-holder-overwritten",

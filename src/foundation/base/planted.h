@@ -67,6 +67,7 @@ enum class Bug : uint8_t {
   ControllerNotFenced,
   DropBeforeAdd,
   HoldersIgnored,
+  DeclaredDataReplaced,
   HoldersNotAwaited,
   NewerHolderOverwritten,
   LeaversFreeze,

@@ -42,7 +42,7 @@ class Comparer {
     bool active = false;  // Inquiry::active
   };
 
-  MemberRef present(const Holder& entry) const { return present_member(entry, input_.participants, input_.definition); }
+  MemberRef present(const Holder& entry) const { return present_member(entry, input_.participants); }
   // The participant that runs on the entry's storage, under any id.
   MemberRef user_of(const Holder& entry) const {
     const MemberRef member = present(entry);
@@ -181,7 +181,7 @@ class Comparer {
     const std::optional<Version> ceiling = result_.ceilings->exceeded_by(version);
     if (!ceiling || planted(Bug::NewerHolderOverwritten)) return;
     if (record_.is_skipped(self) || record_.is_confirmed(member.as_incarnation())) return;
-    if (holders_.find(self, Strictness::Strict)) {
+    if (holders_.find(self)) {
       // A holder can still win the promotion with that data. Otherwise the holder is checked before it copies.
       if (partition_.slots.empty() || partition_.slots.front().holder == self.id) return;
       holders_.remove(self.id);
@@ -351,7 +351,7 @@ class Comparer {
   }
 
   std::string describe(const Answer& answer) const {
-    const auto hindrance = [&] { return hindrance_of(answer.holder, input_.participants, input_.definition); };
+    const auto hindrance = [&] { return hindrance_of(answer.holder, input_.participants); };
     if (answer.member == nullptr) return hindrance();
     if (!answer.version) return "cannot read its version: " + answer.error;
     const std::string has = "has " + version_text(*answer.version);
@@ -370,7 +370,7 @@ class Comparer {
 VersionRecord first_version_record(const ComparisonInput& input, const Holders& holders) {
   VersionRecord record;
   for (const Holder& holder : holders.current) {
-    const MemberRef member = present_member(holder, input.participants, input.definition);
+    const MemberRef member = present_member(holder, input.participants);
     const ReplicaKeys* replica = member == nullptr ? nullptr : input.partition.replica_of(*member);
     if (replica != nullptr && replica->is_up(input.definition.model))
       record.confirmed[holder.id] = replica->incarnation;

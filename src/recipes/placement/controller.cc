@@ -27,15 +27,15 @@ void Controller::set_definition(const Definition& definition) {
   if (can_plan() != could_plan) can_plan() ? enter() : resign();
 }
 
-// A controller runs from its first definition on, so a full quota never ends a controller.
 void Controller::enter() {
   ticket_ = session_.queue().enter(
       keys_.election(), encode(ControllerRecord{.name = options_.name}), Instant::never(),
-      [this](const Result<client::Place>& place) { on_elected(place); }, client::Life::Running);
+      [this](const Result<client::Place>& place) { on_elected(place); }, life_);
 }
 
 void Controller::on_elected(const Result<client::Place>& place) {
   if (!place) return on_error(place.error());
+  life_ = client::Life::Running;
   const auto on_end = [this](const Result<>& result) {
     if (!result) return on_error(result.error());
     backoff_.reset();
@@ -46,8 +46,11 @@ void Controller::on_elected(const Result<client::Place>& place) {
   if (handlers_.on_leading) handlers_.on_leading(true);
 }
 
+// A full quota never ends a controller, because its participant may have started.
 void Controller::on_error(const Error& error) {
-  if (!session_.closed() && session_.api().resumption().waits(error, client::Life::Running)) return enter_later();
+  const bool waits =
+      client::setback_of(error) == client::Setback::Limit || session_.api().resumption().waits(error, life_);
+  if (!session_.closed() && waits) return enter_later();
   resign();
   handlers_.on_error(error);
 }

@@ -65,6 +65,7 @@ class Controller {
   std::optional<Definition> definition_;
   client::Ticket ticket_ = 0;
   std::unique_ptr<Reconciler> reconciler_;
+  client::Life life_ = client::Life::Starting;
   client::Backoff backoff_;
   env::Timer timer_;
 };

@@ -244,7 +244,7 @@ class Decision {
       return intents_[i].wanted || serves(i) || (candidates_[i].former && is_usable(i));
     };
     return best(can_start, [&](size_t i) {
-      return std::tuple(candidates_[i].former.value_or(kMaxHolders), is_busy(i), !serves(i), !has_replica(i),
+      return std::tuple(candidates_[i].former.value_or(SIZE_MAX), is_busy(i), !serves(i), !has_replica(i),
                         candidates_[i].position.value_or(kMaxReplicas));
     });
   }
@@ -282,7 +282,7 @@ class Decision {
 
   // Moves the wanted replicas that do not serve one hop towards the resting state. They copy the data on the way.
   void add() {
-    if (!has_standby() || (model_.has_primary() && !has_source())) return;
+    if (!has_standby() || input_.awaits_holder || (model_.has_primary() && !has_source())) return;
     const size_t up = count_up();
     const size_t staying = count([&](size_t i) { return is_up(i) && is_usable(i); });
     Urgency urgency = staying < replicas_ ? Urgency::Short : Urgency::Balance;

@@ -46,7 +46,7 @@ struct Candidate {
   bool yields = false;               // the planner has given the replica's room to another partition
   double primaries = 0;              // the participant's number of primaries, divided by its weight
   std::optional<size_t> holder{};    // the index in Holders::current
-  std::optional<size_t> former{};    // the index in Holders::former
+  std::optional<size_t> former{};    // the rank of its data among the former holders; 0 is the newest
   bool founder = false;              // the pending order lets the replica begin the next epoch
   // In a placement that compares versions:
   bool unconfirmed = false;  // a holder that does not count before it has copied, or has won a comparison
@@ -76,6 +76,7 @@ struct DecisionInput {
   bool planning = false;    // the target is about to change
   std::vector<IdleHolder> idle_holders{};
   bool may_begin_epoch = false;  // no holder is present or awaited
+  bool awaits_holder = false;    // no holder is present, and the partition waits for one
   bool comparing = false;        // the holders are being asked for their versions (comparison.h)
 };
 

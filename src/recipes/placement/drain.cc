@@ -23,7 +23,6 @@ enum DrainRead : uint8_t {
   kLiveRead,
   kOrdersRead,
   kReportsRead,
-  kControllersRead,
   kHoldersRead
 };
 
@@ -31,9 +30,12 @@ client::RangeRequest count_keys(const std::string& prefix) {
   return {.key = prefix, .range_end = client::prefix_end(prefix), .count_only = true};
 }
 
-size_t count_held(const client::RangeResponse& page, const std::string& id) {
-  return static_cast<size_t>(std::ranges::count_if(
-      page.kvs, [&](const client::KeyValue& kv) { return decode<Holders>(kv.value).value_or(Holders()).has_id(id); }));
+// Counts the partitions that name the holder. With `only_declared`, the entry must name a storage, too.
+size_t count_held(const client::RangeResponse& page, const std::string& id, bool only_declared) {
+  const auto is_counted = [&](const Holder& each) { return each.id == id && !(only_declared && each.storage.empty()); };
+  return static_cast<size_t>(std::ranges::count_if(page.kvs, [&](const client::KeyValue& kv) {
+    return std::ranges::any_of(decode<Holders>(kv.value).value_or(Holders()).current, is_counted);
+  }));
 }
 
 }  // namespace
@@ -49,7 +51,6 @@ void Drainer::read() {
                                            {.key = keys_.member(id_)},    count_keys(keys_.live(id_) + "/"),
                                            count_keys(keys_.orders(id_)), count_keys(keys_.reports(id_))};
   if (next_holders_) {
-    ranges.push_back(keys_below(keys_.election() + "/"));
     ranges.push_back(
         {.key = *next_holders_, .range_end = client::prefix_end(keys_.holders()), .limit = kHoldersOfPage});
   }
@@ -101,9 +102,11 @@ void Drainer::follow(const Ranges& ranges) {
     next_holders_ = keys_.holders();
     return read();
   }
-  if (waits_for_holders(ranges[kControllersRead])) {
+  // Nothing can be copied in a model without a standby. A participant that has stopped already is needed only if it has
+  // declared data.
+  if (definition_.model.has_standby()) {
     const client::RangeResponse& page = ranges[kHoldersRead];
-    if (const size_t held = count_held(page, id_); held > 0) {
+    if (const size_t held = count_held(page, id_, !was_live_ && !definition_.is_strict()); held > 0) {
       report(held);
       return timer_.start(kHoldersPoll, [this] { read(); });
     }
@@ -114,15 +117,6 @@ void Drainer::follow(const Ranges& ranges) {
   }
   report(0);
   handlers_.on_end({});
-}
-
-bool Drainer::waits_for_holders(const client::RangeResponse& controllers) const {
-  if (definition_.is_strict()) return true;
-  // Nothing can be copied from a participant that has stopped already, or in a model without a standby.
-  if (!was_live_ || !definition_.model.has_standby()) return false;
-  if (controllers.kvs.empty()) return true;
-  const client::KeyValue& leader = *std::ranges::min_element(controllers.kvs, {}, &client::KeyValue::create_revision);
-  return decode<ControllerRecord>(leader.value).value_or(ControllerRecord()).tracks_holders;
 }
 
 void Drainer::report(size_t replicas) {

@@ -40,8 +40,6 @@ class Drainer {
   void on_read(const Result<Ranges>& ranges);
   // Reports the progress of a drain that has begun, and ends the drain or reads again.
   void follow(const Ranges& ranges);
-  // Whether the drain must wait until the participant has left the holders of all partitions.
-  bool waits_for_holders(const client::RangeResponse& controllers) const;
   // Calls on_progress if the number has changed.
   void report(size_t replicas);
   // Stores the drain, if the definition was created at `definition` and the drain was last modified at `over`.

@@ -28,6 +28,7 @@ void write_amounts(wire::JsonWriter& out, std::string_view name, const NamedAmou
 
 Extensions read_extensions(const wire::Json& definition) {
   Extensions extensions{.compares_versions = definition["compares_versions"].flag(),
+                        .trusts_holders = definition["trusts_holders"].flag(),
                         .holder_timeout = milliseconds(read_number(definition["holder_timeout_ms"]))};
   for (const wire::Json& each : definition["dimensions"].items()) {
     extensions.dimensions.push_back({each["name"].text(), read_number(each["weight"]), read_number(each["capacity"])});
@@ -38,6 +39,7 @@ Extensions read_extensions(const wire::Json& definition) {
 
 void write_extensions(wire::JsonWriter& out, const Extensions& extensions) {
   out.optional("compares_versions", extensions.compares_versions);
+  out.optional("trusts_holders", extensions.trusts_holders);
   out.optional("holder_timeout_ms", extensions.holder_timeout.count());
   out.field("tolerance_percent", extensions.tolerance_percent).key("dimensions").open('[');
   for (const Dimension& each : extensions.dimensions) {

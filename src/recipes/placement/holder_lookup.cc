@@ -34,11 +34,11 @@ std::vector<Holder> possible_holders(const PartitionRecords& records) {
   return possible.current;
 }
 
-void take_registration(LocatedHolder& located, const client::RangeResponse& registrations, Strictness strictness) {
+void take_registration(LocatedHolder& located, const client::RangeResponse& registrations) {
   if (registrations.kvs.empty()) return;
   const client::KeyValue& first = *std::ranges::min_element(registrations.kvs, {}, &client::KeyValue::create_revision);
   const Result<Profile> profile = decode<Profile>(first.value);
-  if (!profile || !matches(located.holder, {located.holder.id, profile->storage}, strictness)) return;
+  if (!profile || !matches(located.holder, {located.holder.id, profile->storage})) return;
   located.incarnation = first.create_revision;
   located.address = profile->address;
 }
@@ -105,7 +105,7 @@ void look_up_registrations(std::unique_ptr<Lookup> owned) {
     if (!registrations) return owned->done(registrations.error());
     HolderView& view = owned->view;
     for (size_t i = 0; i < registrations->size(); ++i) {
-      take_registration(view.holders[i], (*registrations)[i], view.records.definition.strictness);
+      take_registration(view.holders[i], (*registrations)[i]);
     }
     look_up_reports(std::move(owned));
   };
@@ -137,9 +137,8 @@ void look_up_holders(client::Api& api, const PartitionQuery& query, client::Api:
 
 HopData describe_ascent(const Ascent& ascent, const Holder& self, const HolderView& view) {
   const StoredHolders& stored = view.records.holders;
-  const Strictness strictness = view.records.definition.strictness;
   HopData data{.origin = Origin::Copy, .epoch = stored.epoch};
-  if (const auto former = stored.record ? stored.record->find_former(self, strictness) : std::nullopt) {
+  if (const auto former = stored.record ? stored.record->find_former(self) : std::nullopt) {
     data.held_epoch = stored.record->former[*former].epoch;
   } else if (stored.record && stored.record->versions) {
     const std::vector<FormerHolder>& all = stored.record->former;
@@ -150,7 +149,7 @@ HopData describe_ascent(const Ascent& ascent, const Holder& self, const HolderVi
   const bool is_confirmed =
       !stored.record || !stored.record->versions || stored.record->versions->is_confirmed(ascent.ticket.replica);
   for (const LocatedHolder& each : view.holders) {
-    if (matches(each.holder, self, strictness)) {
+    if (matches(each.holder, self)) {
       if (is_confirmed) data.origin = Origin::Own;
       data.held_epoch = stored.epoch;
     } else if (!each.state.empty()) {

@@ -22,9 +22,9 @@ Revision take_revision(std::string_view& text) {
 
 }  // namespace
 
-bool matches(const Holder& entry, const Holder& running, Strictness strictness) {
+bool matches(const Holder& entry, const Holder& running) {
   if (entry.id != running.id) return false;
-  return entry.storage == running.storage || (entry.storage.empty() && strictness == Strictness::Automatic);
+  return entry.storage == running.storage || entry.storage.empty();
 }
 
 std::string version_text(const Version& version) { return fmt::format("{}:{}", version.token, version.sequence); }
@@ -52,27 +52,31 @@ void VersionRecord::unconfirm(const std::string& id) {
   std::erase(eligible, id);
 }
 
-std::optional<size_t> Holders::find(const Holder& running, Strictness strictness) const {
+std::optional<size_t> Holders::find(const Holder& running) const {
   for (size_t i = 0; i < current.size(); ++i) {
-    if (matches(current[i], running, strictness)) return i;
+    if (matches(current[i], running)) return i;
   }
   return {};
 }
 
-std::optional<size_t> Holders::find_former(const Holder& running, Strictness strictness) const {
+std::optional<size_t> Holders::find_former(const Holder& running) const {
   for (size_t i = 0; i < former.size(); ++i) {
-    if (matches(former[i].holder, running, strictness)) return i;
+    if (matches(former[i].holder, running)) return i;
   }
   return {};
 }
 
 bool Holders::has_id(std::string_view id) const { return std::ranges::count(current, id, &Holder::id) > 0; }
 
+bool Holders::has_declared_data() const {
+  return std::ranges::any_of(current, [](const Holder& each) { return !each.storage.empty(); });
+}
+
 void Holders::admit(const Holder& holder) {
   CHECK(has_room_for(holder.id), "a partition has too many holders");
   if (std::ranges::count(current, holder) > 0) return;
   remove(holder.id);
-  std::erase_if(former, [&](const FormerHolder& each) { return matches(each.holder, holder, Strictness::Automatic); });
+  std::erase_if(former, [&](const FormerHolder& each) { return matches(each.holder, holder); });
   current.push_back(holder);
 }
 

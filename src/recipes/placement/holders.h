@@ -44,9 +44,9 @@ struct FormerHolder {
   friend bool operator==(const FormerHolder&, const FormerHolder&) = default;
 };
 
-// Whether the entry of a record names the running participant. In an automatic placement, an entry without a storage
-// matches any storage, so that a program keeps its data when it begins to name its storage.
-bool matches(const Holder& entry, const Holder& running, Strictness strictness);
+// Whether the entry of a record names the running participant. An entry without a storage matches any storage, so that
+// a program keeps its data when it begins to name its storage. The controller then completes the entry.
+bool matches(const Holder& entry, const Holder& running);
 
 // As witan::DataVersion.
 struct Version {
@@ -91,11 +91,13 @@ bool has_same_storage(const Holder& a, const Holder& b);
 
 struct Holders {
   // Both functions return the index of the running participant's entry.
-  std::optional<size_t> find(const Holder& running, Strictness strictness) const;
-  std::optional<size_t> find_former(const Holder& running, Strictness strictness) const;
+  std::optional<size_t> find(const Holder& running) const;
+  std::optional<size_t> find_former(const Holder& running) const;
   // Only a damaged record can have the highest number.
   Epoch next_epoch() const { return epoch == INT64_MAX ? epoch : epoch + 1; }
   bool has_id(std::string_view id) const;
+  // Whether a holder has named its storage, and so has declared that the partition's data is there.
+  bool has_declared_data() const;
   bool has_room_for(std::string_view id) const { return current.size() < kMaxHolders || has_id(id); }
 
   // Adds a holder. An entry of the id with another storage becomes a former holder. Requires has_room_for().

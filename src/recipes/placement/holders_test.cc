@@ -124,6 +124,62 @@ TEST_F(HoldersTest, ModelWithoutABoundNeverWaits) {
   EXPECT_EQ(hops_with("offline"), 0);
 }
 
+TEST_F(HoldersTest, PartitionWaitsForItsOnlyDeclaredCopy) {
+  begin({.replicas = 1}, "");
+  prefer("ab");
+  start("a", {.storage = "disk"});
+  run();
+  start("b", {.storage = "empty"});
+  crash("a");
+  run(seconds(120));
+  EXPECT_THAT(at("b").hops, IsEmpty());
+  start("a", {.storage = "new disk"});
+  run(seconds(120));
+  EXPECT_EQ(primary(), "");
+  crash("a");
+  start("a", {.storage = "disk"});
+  run(seconds(20));
+  EXPECT_EQ(primary(), "a");
+  EXPECT_EQ(record(), "1: a/");
+}
+
+TEST_F(HoldersTest, ModelWithoutABoundWaitsForDeclaredData) {
+  begin({.replicas = 1, .model = Model::chain("online")}, "");
+  prefer("ab");
+  start("a", {.storage = "disk"});
+  run();
+  start("b", {.storage = "empty"});
+  crash("a");
+  run(seconds(120));
+  EXPECT_THAT(at("b").hops, IsEmpty());
+  EXPECT_EQ(record(), "1: a/");
+}
+
+TEST_F(HoldersTest, StrictHolderThatBeginsToNameItsStorageKeepsItsData) {
+  begin({.replicas = 2, .strictness = kStrict}, "ab");
+  for (const char* id : {"a", "b"}) crash(id);
+  for (const char* id : {"a", "b"}) start(id, {.storage = id});
+  run(seconds(20));
+  EXPECT_EQ(primary(), "a");
+  EXPECT_THAT(decode<Holders>(etcd_.find(kKeys.holders(0))->value).value().current,
+              ElementsAre(Holder{"a", "a"}, Holder{"b", "b"}));
+}
+
+TEST_F(HoldersTest, StrictPlacementComparesVersionsOnceAllParticipantsReportThem) {
+  const auto compares = [&] {
+    return decode<Definition>(etcd_.find(kKeys.definition())->value).value().extensions.compares_versions;
+  };
+  const std::string without_versions = kKeys.live("old") + "/1";
+  etcd_.put(without_versions, encode(Profile{.knows_extensions = true}));
+  settle({.partitions = 1, .max_absent_percent = 100, .strictness = kStrict}, "a");
+  EXPECT_FALSE(compares());
+  etcd_.erase(without_versions);
+  run(seconds(10));
+  EXPECT_FALSE(compares()) << "the participant may return within the delay";
+  run(seconds(30));
+  EXPECT_TRUE(compares());
+}
+
 TEST_F(HoldersTest, OnlyTheFirstClimbIsToldThatThePartitionIsNew) {
   begin({}, "a");
   EXPECT_EQ(told({"a"}).origin, Origin::NewPartition);
@@ -186,6 +242,7 @@ TEST_F(HoldersTest, StrictPartitionPromotesOnlyAHolderWhateverTheOrdersSay) {
   begin({.replicas = 2, .strictness = kStrict}, "ab");
   ASSERT_TRUE(remove("b"));
   crash("a");
+  etcd_.put(kKeys.holders(0), encode(Holders{.epoch = 1, .current = {{"a", "disk"}}, .former = {{{"b"}, 1}}}));
   run(seconds(600));
   at("z").process.pause(true);
   etcd_.put(order_key("b", 0), encode(Order{.state = "primary", .epoch = 2}), at("b").session.lease());
@@ -196,7 +253,7 @@ TEST_F(HoldersTest, StrictPartitionPromotesOnlyAHolderWhateverTheOrdersSay) {
   run(seconds(60));
   EXPECT_EQ(primary(), "");
   crash("a");
-  start("a");
+  start("a", {.storage = "disk"});
   run();
   EXPECT_EQ(primary(), "a");
   EXPECT_EQ(record(), "1: a/b");

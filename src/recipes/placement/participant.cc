@@ -59,13 +59,13 @@ void Participant::on_definition(const Result<Definition>& definition) {
   if (!definition) return abort(definition.error());
   if (!result_ || phase_ == Phase::Ended) return;
   if (definition->is_strict() && !options_.keeps_data) {
-    return abort({Code::Refused, fmt::format("the placement {} is strict, so its participants must maintain the "
-                                             "holders: use run_with_data()",
+    return abort({Code::Refused, fmt::format("the placement {} is strict, so each participant must name the identity "
+                                             "of its data: use run_with_data() with a storage, or --storage",
                                              keys_.name())});
   }
   if (definition->extensions.compares_versions && !handlers_.read_version) {
     return abort({Code::Refused, fmt::format("the placement {} compares versions, so its participants must report "
-                                             "them: use with_versions(), or --version-command",
+                                             "them: set DataOptions::read_version, or --version-command",
                                              keys_.name())});
   }
   const bool is_first = !definition_;

@@ -31,6 +31,16 @@ MemberRef ParticipantTable::find(std::string_view id) const {
 
 // An *heir* is a participant that was restarted on the same disk under a new id. The heir must be the only other user
 // of the storage, because the location of the data is ambiguous otherwise.
+bool ParticipantTable::all_report_versions() const {
+  bool is_any_live = false;
+  for (const auto& [id, member] : members_) {
+    const Member::Registration* live = member->live();
+    if (live != nullptr ? !live->profile.reports_versions : member->awaited) return false;
+    is_any_live = is_any_live || live != nullptr;
+  }
+  return is_any_live;
+}
+
 MemberRef ParticipantTable::heir_of(const Holder& entry) const {
   const auto users = storages_.find(entry.storage);
   if (users == storages_.end()) return nullptr;

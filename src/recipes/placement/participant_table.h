@@ -106,6 +106,10 @@ class ParticipantTable {
   // storage, or if a third participant has the same identity of storage. Valid after review().
   MemberRef heir_of(const Holder& entry) const;
 
+  // Whether participants run, and all of them report data versions. An absent participant may not report any, so it
+  // counts until its delay has passed.
+  bool all_report_versions() const;
+
   // Takes a change of a registration, a member's key or a drain. Errors: the value is unreadable.
   Result<> apply(const ParsedKey& key, const client::Event& change);
   // Makes the next review() repeat the writes of records that have not taken effect.

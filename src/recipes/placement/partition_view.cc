@@ -22,10 +22,12 @@ class PartitionViewBuilder {
   PartitionView run() && {
     view_.holders = track_holders(partition_, definition_);
     if (view_.holders) view_.comparison = compare_versions(comparison_input_, *view_.holders);
+    const Supply supply = supply_of(partition_, view_.holders, participants_, definition_);
     view_.input = {.taken = partition_.taken_slots(model_),
                    .targets = target_.size(),
                    .planning = target_state_ == TargetState::Planning,
-                   .may_begin_epoch = supply_of(partition_, view_.holders, participants_, definition_) == Supply::None,
+                   .may_begin_epoch = supply == Supply::None,
+                   .awaits_holder = supply == Supply::Awaited,
                    .comparing = view_.comparison.state == Comparison::State::Asking};
     for (const MemberRef& member : target_) {
       if (member->is_usable()) add_candidate(member);
@@ -55,9 +57,10 @@ class PartitionViewBuilder {
     candidate.yields = target_is_final_ && !target_.empty() && !candidate.position && member->is_usable() &&
                        member->profile()->capacity > 0;
     if (view_.holders) {
-      candidate.holder = view_.holders->find(member->as_holder(), definition_.strictness);
-      candidate.former = view_.holders->find_former(member->as_holder(), definition_.strictness);
-      if (!candidate.holder && !candidate.former) candidate.former = inherited_rank(member);
+      candidate.holder = view_.holders->find(member->as_holder());
+      const std::optional<size_t> former = view_.holders->find_former(member->as_holder());
+      if (former) candidate.former = *former + 1;
+      if (!candidate.holder && !former) candidate.former = inherited_rank(member);
     }
     if (model_.promotes_holders() && !candidate.holder) check_promotion(*member, candidate);
     if (view_.holders && view_.holders->versions) apply_comparison(member, candidate);
@@ -68,7 +71,7 @@ class PartitionViewBuilder {
 
   // Returns Candidate::former for an *heir*: a member that runs under a new id on the storage of a holder or former
   // holder. As a former holder, the heir is preferred for a new epoch, and is never told to delete that data. The heir
-  // of a current holder gets the best rank, 0.
+  // of a current holder has newer data than any former holder, so only that heir gets the rank 0.
   std::optional<size_t> inherited_rank(const MemberRef& member) const {
     const Holders& holders = *view_.holders;
     const auto is_inherited = [&](const Holder& entry) {
@@ -78,7 +81,7 @@ class PartitionViewBuilder {
     if (std::ranges::any_of(holders.current, is_inherited)) return 0;
     const auto found = std::ranges::find_if(holders.former, is_inherited, &FormerHolder::holder);
     if (found == holders.former.end()) return {};
-    return found - holders.former.begin();
+    return found - holders.former.begin() + 1;
   }
 
   // Applies the comparison of data versions (comparison.h): a candidate whose data may be newer must not overwrite the
@@ -130,7 +133,7 @@ class PartitionViewBuilder {
   // Adds the present holders, and the former holders if an epoch begins, also where the plan has no place for them.
   void add_participants_with_data() {
     for (const Holder& holder : view_.holders->current) {
-      if (const MemberRef member = present_member(holder, participants_, definition_)) add_candidate(member);
+      if (const MemberRef member = present_member(holder, participants_)) add_candidate(member);
     }
     if (!view_.input.may_begin_epoch) return;
     const auto add_if_usable = [this](const MemberRef& member) {
@@ -138,7 +141,7 @@ class PartitionViewBuilder {
     };
     for (const Holder& holder : view_.holders->current) add_if_usable(participants_.heir_of(holder));
     for (const FormerHolder& former : view_.holders->former) {
-      add_if_usable(present_member(former.holder, participants_, definition_));
+      add_if_usable(present_member(former.holder, participants_));
       add_if_usable(participants_.heir_of(former.holder));
     }
   }
@@ -163,8 +166,10 @@ class PartitionViewBuilder {
     // If the whole target is usable, a shortage means that the planner has found no room, so no stand-in fits either.
     if (target_state_ != TargetState::Planned || target_is_final_) return;
     // All replicas are absent, and the data with them. An empty stand-in must not start while they may still return
-    // within Definition::delay. A strict placement needs no such rule, because it waits for its holders anyway.
-    if (definition_.replicas > 1 && view_.members.empty() && !definition_.is_strict()) return;
+    // within Definition::delay. That does not hold once an operator has given the holders up. A strict placement needs
+    // no such rule, because it waits for its holders anyway.
+    const bool is_given_up = view_.holders && view_.holders->current.empty() && !view_.holders->former.empty();
+    if (definition_.replicas > 1 && view_.members.empty() && !definition_.is_strict() && !is_given_up) return;
     if (view_.comparison.has_ceilings() && shortage(definition_, view_.input) > 0) keep_answers_of_spares();
     for (size_t missing = shortage(definition_, view_.input); missing > 0; --missing) {
       if (const MemberRef stand_in = find_stand_in()) add_candidate(stand_in);

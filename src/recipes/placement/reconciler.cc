@@ -56,6 +56,7 @@ void Reconciler::work() {
   board_.set_restored(follower_.restored());
   const Instant now = api_.loop().now();
   for (client::Write& write : board_.review(now)) commit(std::move(write), {});
+  if (switches_comparison_on()) return;
   const bool is_settled = board_.settle(kPartitionsOfSlice);
   if (!is_settled) work_.schedule();
   time_plan();
@@ -68,6 +69,22 @@ void Reconciler::work() {
   if (board_.wants_plan() && (basis_.options.has_planner || !board_.definition().own_planner)) begin_plan();
   publish();
   if (const Instant due = board_.next_due(); due != Instant::never()) review_.start(due - now, [this] { work(); });
+}
+
+// A strict placement compares versions as soon as all its participants report them. No step is taken until the new
+// definition has arrived, so that not even the next promotion takes an outdated disk.
+bool Reconciler::switches_comparison_on() {
+  const Definition& present = board_.definition();
+  if (!present.is_strict() || present.extensions.compares_versions || present.extensions.trusts_holders) return false;
+  if (!board_.participants().all_report_versions()) return false;
+  if (std::exchange(switched_over_, board_.definition_modified()) == board_.definition_modified()) return true;
+  Definition next = present;
+  next.extensions.compares_versions = true;
+  client::Write write;
+  write.require(basis_.keys.definition(), client::Condition::Kind::ModifiedAt, board_.definition_modified())
+      .put(basis_.keys.definition(), encode(next));
+  commit(std::move(write), {});
+  return true;
 }
 
 void Reconciler::time_plan() {
@@ -111,6 +128,7 @@ void Reconciler::retry() {
   for (const auto& [partition, step] : std::exchange(failed_, {})) board_.forget(partition, step);
   board_.participants().retry();
   published_over_ = 0;
+  switched_over_ = 0;
   work_.schedule();
 }
 

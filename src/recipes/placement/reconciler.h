@@ -47,6 +47,8 @@ class Reconciler {
   void work();
   // Maintains awaits_since_, and the timer that ends the wait for a quick plan.
   void time_plan();
+  // Returns whether the comparison of versions is being switched on.
+  bool switches_comparison_on();
   // Sends a fenced write. `step` has the partition and the number of a Step; none for other writes.
   void commit(client::Write write, std::optional<std::pair<PartitionId, uint64_t>> step);
   // Begins a pause, or ends the work after a lasting error.
@@ -77,6 +79,7 @@ class Reconciler {
   std::optional<ControllerRecord> published_;  // the last write of the controller's key
   Revision record_modified_ = 0;               // of the controller's key; 0: the key is lost
   Revision published_over_ = 0;  // record_modified_ at the last write, so that the write is not sent twice
+  Revision switched_over_ = 0;   // the mod revision of the definition that a write is about to replace
 
   client::Backoff backoff_;
   client::Batcher batcher_;

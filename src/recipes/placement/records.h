@@ -26,6 +26,7 @@ inline constexpr size_t kMaxError = 500;      // bytes; a longer text is cut
 // The settings that need format 3 of the definition. witan::DataVersions and witan::WeightChange describe them.
 struct Extensions {
   bool compares_versions = false;
+  bool trusts_holders = false;    // an operator has switched the comparison off, so no controller switches it on
   milliseconds holder_timeout{};  // 0: none
   std::vector<Dimension> dimensions{};
   int64_t tolerance_percent = 5;
@@ -54,6 +55,11 @@ struct Definition {
   Extensions extensions{};
 
   bool is_strict() const { return strictness == Strictness::Strict; }
+  // Whether only an operator may give these holders up (rules P8 and P9). A model without a standby cannot copy data
+  // between participants, so its data must be elsewhere.
+  bool keeps_waiting_for(const Holders& holders) const {
+    return is_strict() ? !holders.current.empty() : model.has_standby() && holders.has_declared_data();
+  }
   size_t least_replicas() const;
   // Whether this definition may replace `earlier`.
   bool continues(const Definition& earlier) const {

@@ -509,10 +509,14 @@ bool Replicas::add_holders_to_claim(const Replica& replica, client::Write& claim
   if (!record) return !definition_.is_strict();
   if (definition_.extensions.compares_versions && !record->versions) return false;
   Holders next = *record;
-  if (!record->find(self_, definition_.strictness)) {
+  if (!record->find(self_)) {
     if (replica.ordered->order.epoch != record->next_epoch()) return false;
-    // Only an operator gives up the holders of a strict placement, whatever the order says.
-    if (definition_.is_strict() && !record->current.empty() && !planted(Bug::HoldersIgnored)) return false;
+    // Only an operator gives up declared data, whatever the order says. An heir has that data under a new id.
+    const bool is_heir = !definition_.is_strict() && std::ranges::any_of(record->current, [&](const Holder& each) {
+      return has_same_storage(each, self_);
+    });
+    const bool is_planted = planted(Bug::HoldersIgnored) || planted(Bug::DeclaredDataReplaced);
+    if (definition_.keeps_waiting_for(*record) && !is_heir && !is_planted) return false;
     next.begin_epoch(self_);
   } else if (record->versions && !record->versions->is_eligible(incarnation_)) {
     return false;

@@ -18,9 +18,19 @@ bool has_slot(const Partition& partition, const ReplicaKeys& replica, const Mode
 
 bool was_started(const Partition& partition) { return partition.owners_modified != 0 || !partition.owners.empty(); }
 
+// Adds the storage to each entry without one whose replica is up, so that another disk cannot take the entry's place.
+Holders with_named_storages(Holders holders, const Partition& partition, const Model& model) {
+  for (const ReplicaKeys& replica : partition.replicas) {
+    if (!replica.is_current() || !replica.is_up(model)) continue;
+    const Holder running = replica.member->as_holder();
+    if (const std::optional<size_t> index = holders.find(running)) holders.current[*index] = running;
+  }
+  return holders;
+}
+
 // Without the record, only the primary is known to have all writes: another replica that is up may have been removed.
 std::optional<Holders> strict_holders(const Partition& partition, const Model& model) {
-  if (partition.holders) return partition.holders;
+  if (partition.holders) return with_named_storages(*partition.holders, partition, model);
   for (const ReplicaKeys& replica : partition.replicas) {
     if (has_slot(partition, replica, model)) return Holders{.epoch = 1, .current = {replica.member->as_holder()}};
   }
@@ -49,9 +59,7 @@ class Tracking {
   }
 
  private:
-  bool holds(const ReplicaKeys& replica) const {
-    return holders_.find(replica.member->as_holder(), Strictness::Automatic).has_value();
-  }
+  bool holds(const ReplicaKeys& replica) const { return holders_.find(replica.member->as_holder()).has_value(); }
   // The first replica of a holder that passes the test; null if there is none.
   template <class Test>
   const ReplicaKeys* find_holder(Test test) const {
@@ -92,7 +100,10 @@ class Tracking {
       return holder.error.empty() && holder.ordered != model_.initial();
     };
     if (find_holder(continues_epoch) == nullptr) {
-      holders_.begin_epoch(replica.member->as_holder());
+      // A copy may have ended without its source. Such a replica must copy again, and does not replace declared data.
+      const bool is_told_to_begin = replica.epoch == holders_.next_epoch();
+      if (model_.has_primary() || is_told_to_begin || !definition_.keeps_waiting_for(holders_))
+        holders_.begin_epoch(replica.member->as_holder());
     } else if (model_.has_primary() || replica.epoch == holders_.epoch) {
       // Without a primary, all first replicas are told to begin the epoch, so none of them has anything to copy.
       admit(replica.member->as_holder());
@@ -168,17 +179,17 @@ std::optional<Holders> track_holders(const Partition& partition, const Definitio
   return Tracking(partition, definition).run();
 }
 
-MemberRef present_member(const Holder& entry, const ParticipantTable& participants, const Definition& definition) {
+MemberRef present_member(const Holder& entry, const ParticipantTable& participants) {
   MemberRef member = participants.find(entry.id);
   if (member == nullptr || member->live() == nullptr) return nullptr;
-  return matches(entry, member->as_holder(), definition.strictness) ? member : nullptr;
+  return matches(entry, member->as_holder()) ? member : nullptr;
 }
 
-std::string hindrance_of(const Holder& holder, const ParticipantTable& participants, const Definition& definition) {
+std::string hindrance_of(const Holder& holder, const ParticipantTable& participants) {
   if (const MemberRef heir = participants.heir_of(holder)) return "has left its storage to " + heir->id;
   const MemberRef member = participants.find(holder.id);
   if (member == nullptr || member->live() == nullptr) return "is absent";
-  if (!matches(holder, member->as_holder(), definition.strictness)) return "runs with another storage";
+  if (!matches(holder, member->as_holder())) return "runs with another storage";
   return member->availability() == Availability::Leaving ? "is stopping" : "has failed and needs a reset";
 }
 
@@ -188,15 +199,23 @@ Supply supply_of(const Partition& partition, const std::optional<Holders>& holde
   if (planted(Bug::HoldersIgnored)) return Supply::None;
   bool may_return = false;
   for (const Holder& holder : holders->current) {
-    const MemberRef present = present_member(holder, participants, definition);
+    const MemberRef present = present_member(holder, participants);
     if (present != nullptr && can_serve(*present, partition.replica_of(*present), definition.model)) {
       return Supply::Present;
     }
     const MemberRef known = participants.find(holder.id);
     if (known != nullptr && known->awaited) may_return = true;
   }
-  if (definition.is_strict()) return holders->current.empty() ? Supply::None : Supply::Awaited;
-  // A partition with one replica gets its stand-in at once, because such a replica usually has its data elsewhere.
+  if (definition.is_strict()) return definition.keeps_waiting_for(*holders) ? Supply::Awaited : Supply::None;
+  if (definition.keeps_waiting_for(*holders) && !planted(Bug::DeclaredDataReplaced)) {
+    // An heir has a holder's storage under a new id, so it begins the next epoch with that data.
+    const auto has_heir = [&](const Holder& holder) {
+      const MemberRef heir = participants.heir_of(holder);
+      return heir != nullptr && heir->is_usable() && can_serve(*heir, partition.replica_of(*heir), definition.model);
+    };
+    return std::ranges::any_of(holders->current, has_heir) ? Supply::None : Supply::Awaited;
+  }
+  // Without declared data, a single replica gets its stand-in at once, because its data must be elsewhere.
   const bool waits = may_return && definition.model.promotes_holders() && definition.replicas > 1;
   return waits ? Supply::Awaited : Supply::None;
 }

@@ -3,8 +3,8 @@
 // A *holder* is a participant that is recorded as having the data. In a *strict* placement, the primary maintains that
 // record. In other placements, the controller infers the holders: a replica joins when it has come up while a holder
 // served, and leaves when it fails or is offline while others take writes. A start without any holder begins a new
-// *epoch*. A replica *claims* a *slot*, a lock key, before it becomes the primary.
-// The numbered rules are in docs/internals/guarantees/placement.md.
+// *epoch*; if a holder has named its storage, that needs an operator. A replica *claims* a *slot*, a lock key, before
+// it becomes the primary. The numbered rules are in docs/internals/guarantees/placement.md.
 #pragma once
 
 #include <cstdint>
@@ -22,10 +22,10 @@ namespace witan::placement {
 std::optional<Holders> track_holders(const Partition& partition, const Definition& definition);
 
 // The member of a holder or former holder; null unless the member is live with the entry's storage.
-MemberRef present_member(const Holder& entry, const ParticipantTable& participants, const Definition& definition);
+MemberRef present_member(const Holder& entry, const ParticipantTable& participants);
 
 // Why a holder cannot be promoted, such as "is absent". Requires such a holder.
-std::string hindrance_of(const Holder& holder, const ParticipantTable& participants, const Definition& definition);
+std::string hindrance_of(const Holder& holder, const ParticipantTable& participants);
 
 // The best that the holders of a partition offer.
 enum class Supply : uint8_t {

@@ -75,9 +75,7 @@ class PlacementState final : public RecipeState {
   };
   struct Holder {
     std::string id;
-    std::string storage;
-
-    friend bool operator==(const Holder&, const Holder&) = default;
+    std::string storage;  // empty: any
   };
 
   // The candidate with the oldest key leads.
@@ -146,7 +144,10 @@ class PlacementState final : public RecipeState {
   void count_holder(uint32_t number, const std::string& id, Partition& partition) {
     const auto holders = holders_.find(number);
     if (holders == holders_.end()) return;
-    if (std::ranges::count(holders->second, Holder{id, registrations_.at(id).storage}) == 0) return;
+    const auto is_running = [&](const Holder& each) {
+      return each.id == id && (each.storage.empty() || each.storage == registrations_.at(id).storage);
+    };
+    if (std::ranges::none_of(holders->second, is_running)) return;
     ++partition.online_holders;
     if (partition.online_holders == min_holders_) ++writable_;
   }

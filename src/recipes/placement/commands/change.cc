@@ -104,7 +104,7 @@ class PlacementSetter {
         settings = flags.applied_to(settings);
         settings_ = settings;
       };
-      TRY(with_force_advice(placement_.update_settings(change, force_), force_));
+      TRY(with_force_advice(placement_.update(change, force_), force_));
       done_ += spec_text(name_, settings_);
     }
     for (const PreferFlag& each : preferences) TRY(prefer(each));
@@ -138,9 +138,6 @@ class PlacementSetter {
   }
 
   static Result<> check_data_loss(const DataStatus& status, std::optional<int> partition) {
-    if (!status.durability.strict) {
-      return fail(Code::Refused, "nothing was changed, because the placement is not strict: omit --accept-data-loss");
-    }
     if (!partition) return {};
     const auto number = static_cast<size_t>(*partition);
     if (number < status.partitions.size() && !status.partitions[number].waiting.empty()) return {};
@@ -171,7 +168,7 @@ class PlacementSetter {
     return {};
   }
 
-  // A strict placement can need both kinds of acceptance. The changes are stored, so a failed read is no error.
+  // A placement can need both kinds of acceptance. The changes are stored, so a failed read is no error.
   void name_remaining_obstacles() {
     const Result<DataStatus> status = placement_.data_status();
     if (!status) return;

@@ -100,7 +100,7 @@ constexpr std::string_view kPlacementSetHelp = R"(Examples:
   witan placement set /placement/db --accept-loss
       builds the replicas of the absent participants anew on others, also if the placement is frozen
   witan placement set /placement/db --accept-data-loss 7
-      starts partition 7 of a strict placement without the holders that it waits for; acknowledged writes may be lost
+      starts partition 7 without the holders that it waits for; acknowledged writes may be lost
 )";
 
 constexpr std::string_view kPlacementDrainHelp = R"(Examples:
@@ -162,7 +162,7 @@ Subcommand placement_join_command() {
                      kPlacementTtl,
                      {"--address", PlacementKind::Name, "tells routers how to reach this participant", "ADDRESS"},
                      {"--storage", PlacementKind::Name,
-                      "the identity of the data directory; with another one, this participant holds nothing", "TEXT"},
+                      "the identity of the data directory, for which its partitions then wait", "TEXT"},
                      {"--weight", PlacementKind::Number, "the share of the replicas and primaries (default 1)", "N",
                       false, 1},
                      {"--capacity", PlacementKind::Number, "the most replicas (default 0: no limit)", "N"},
@@ -208,8 +208,8 @@ Subcommand placement_set_command() {
                {"--prefer", PlacementKind::Texts, "the participants of a partition, the primary first; may be repeated",
                 "PARTITION=ID,ID"},
                {"--accept-loss", PlacementKind::Switch, "give up the absent participants now"},
-               {"--accept-data-loss", PlacementKind::Name,
-                "start partitions of a strict placement without the holders that they wait for", "PARTITION|all"},
+               {"--accept-data-loss", PlacementKind::Name, "start partitions without the holders that they wait for",
+                "PARTITION|all"},
                {"--force", PlacementKind::Switch, "accept settings that leave replicas without room, and unknown ids"}},
               false),
           .run = set_placement,

@@ -201,17 +201,15 @@ int join_placement(const Client& client, const ClientCommand& command, const Arg
   if (!awaited) return kDone;
   const Result<PlacementSettings>& settings = *awaited;
   if (!settings) return fail_reading_named(command, task, settings.error());
-  const DataOptions data{.storage = arguments.text("--storage")};
-  if (settings->durability.strict && data.storage.empty()) {
-    print_error("witan: warning: without --storage, this participant stays a holder even if its data is deleted");
-  }
+  DataOptions data{.storage = arguments.text("--storage")};
 
   const auto log = std::make_shared<PlacementLog>(command.json);
   const Session session(client, arguments.duration("--ttl", seconds(10)));
-  Participant participant =
-      with_capacities(Participant(session, name, participant_options(arguments, log)), *capacities);
+  ParticipantOptions options = participant_options(arguments, log);
+  options.capacities = *capacities;
+  const Participant participant(session, name, std::move(options));
   if (arguments.has("--version-command")) {
-    participant = with_versions(participant, [&](int partition) { return run_version_command(arguments, partition); });
+    data.read_version = [&](int partition) { return run_version_command(arguments, partition); };
   }
   const os::Job job{.words = arguments.program,
                     .variables = {"WITAN_ID=" + arguments.text("--id")},

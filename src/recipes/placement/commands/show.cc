@@ -106,11 +106,10 @@ int show_placement(const Client& client, const ClientCommand& command, const Arg
     print_error("witan: the time of --wait has passed; " + settle_progress(name, status));
     return kNotObtained;
   }
-  if (!is_placement_ready(*status)) {
-    print_error(fmt::format("witan: warning: {} is not ready: {}. --ready waits for all partitions", name,
-                            activity_text(*status)));
-  }
-  return printed;
+  if (is_placement_ready(*status)) return printed;
+  print_error(fmt::format("witan: {} has settled, but is not ready: {}. --ready waits for all partitions", name,
+                          activity_text(*status)));
+  return kUnreadable;
 }
 
 int show_placement_plan(const Client& client, const ClientCommand& command, const Arguments& arguments) {

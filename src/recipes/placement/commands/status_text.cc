@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <numeric>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -207,22 +208,39 @@ std::vector<std::string> replica_errors(const PlacementStatus& status) {
 
 // ---- Participants -------------------------------------------------------------------------------
 
-std::string participant_condition(const PlacementStatus::Member& member) {
+// The ids of the holders that have named their storage. Such a holder has data even while it has no replica.
+std::set<std::string> holders_with_data(const DataStatus& data) {
+  std::set<std::string> ids;
+  for (const DataStatus::Partition& partition : data.partitions) {
+    for (const Holder& holder : partition.data.holders) {
+      if (data.durability.strict || !holder.storage.empty()) ids.insert(holder.id);
+    }
+  }
+  return ids;
+}
+
+std::string participant_condition(const PlacementStatus::Member& member, bool has_data) {
   std::string text = !member.live ? "absent" : member.leaving ? "leaving" : "live";
-  if (member.drain != Drain::None) text += member.live && member.replicas > 0 ? ", draining" : ", drained";
+  const bool is_empty = !has_data && (!member.live || member.replicas == 0);
+  if (member.drain != Drain::None) text += is_empty ? ", drained" : ", draining";
   if (member.drain == Drain::Restart) text += " for a restart";
   return member.expired ? text + ", past the delay" : text;
 }
 
-std::string participant_table(const PlacementView& view, const PlacementStatus& status, bool numbered) {
-  const auto urgency = [&status](size_t index) { return participant_condition(status.participants[index]) != "live"; };
+std::string participant_table(const PlacementView& view, const DataStatus& data, bool numbered) {
+  const PlacementStatus& status = data.placement;
+  const std::set<std::string> holders = holders_with_data(data);
+  const auto condition = [&](size_t index) {
+    return participant_condition(status.participants[index], holders.contains(status.participants[index].info.id));
+  };
+  const auto urgency = [&](size_t index) { return condition(index) != "live"; };
   const std::vector<size_t> shown = items_to_show(view, status.participants.size(), kPlacementTableLimit, urgency);
   PlacementRows rows{
       {"COLUMN", "PARTICIPANT", "STATE", "REPLICAS", "PRIMARIES", "ZONE", "WEIGHT", "CAPACITY", "TAGS", "ADDRESS"}};
   for (const size_t index : shown) {
     const PlacementStatus::Member& member = status.participants[index];
     const ParticipantInfo& info = member.info;
-    rows.push_back({numbered ? fmt::format("#{}", index + 1) : "", info.id, participant_condition(member),
+    rows.push_back({numbered ? fmt::format("#{}", index + 1) : "", info.id, condition(index),
                     std::to_string(member.replicas),
                     status.spec.model.states.front().bound > 0 ? std::to_string(member.primaries) : "", info.zone,
                     std::to_string(info.weight), info.capacity > 0 ? std::to_string(info.capacity) : "",
@@ -256,16 +274,13 @@ std::string placement_text(const PlacementView& view, const DataStatus& data) {
     const GridColumns columns(view, status);
     const auto urgency = [&](size_t number) { return static_cast<int>(partition_urgency(data, number)); };
     const std::vector<size_t> shown = items_to_show(view, status.partitions.size(), kPlacementTableLimit, urgency);
-    out += fmt::format("\n{}\n{}", participant_table(view, status, columns.numbered),
+    out += fmt::format("\n{}\n{}", participant_table(view, data, columns.numbered),
                        columns.heads.empty() ? partition_list(data, shown) : partition_grid(data, columns, shown));
   }
   const std::string title = fmt::format("Errors (after the repair, run `witan placement reset {}`)", name);
   out += placement_notes(view, title, replica_errors(status), "errors");
-  std::string waiting = "Waiting for a holder";
-  if (data.durability.strict) {
-    waiting +=
-        fmt::format(" (if the data is gone for good, run `witan placement set {} --accept-data-loss all`)", name);
-  }
+  const std::string waiting = fmt::format(
+      "Waiting for a holder (if the data is gone for good, run `witan placement set {} --accept-data-loss all`)", name);
   out += placement_notes(view, waiting, waiting_notes(data), "partitions");
   out += placement_notes(view, "New epochs", epoch_notes(data), "partitions");
   return out + placement_notes(view, "Problems", status.problems, "problems");

@@ -17,8 +17,8 @@ namespace witan::cli {
 namespace {
 
 constexpr std::string_view kPlacementVersionsHelp = R"(Examples:
-  witan placement versions /placement/db --compare on
-      each promotion of this strict placement takes the holder with the newest data; needs `join --version-command`
+  witan placement versions /placement/db --compare off
+      a strict placement compares versions when all participants have `join --version-command`; this ends that
   witan placement versions /placement/db --compare on --holder-timeout 10m
       after all holders of a partition were down, skips those that have not returned in this time
   witan placement versions /placement/db

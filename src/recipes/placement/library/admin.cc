@@ -1,5 +1,6 @@
 // The functions of Placement that read or change keys once.
 #include <algorithm>
+#include <thread>
 #include <utility>
 
 #include <fmt/format.h>
@@ -7,6 +8,7 @@
 
 #include "client/connection/listing.h"
 #include "client/library/access.h"
+#include "client/library/resumption_of.h"
 #include "recipes/placement/library/conversions.h"
 #include "recipes/placement/library/data_status.h"
 #include "recipes/placement/library/survey.h"
@@ -154,7 +156,15 @@ Result<> Placement::create(const PlacementSpec& spec) const {
 Result<PlacementSettings> Placement::ensure(const PlacementSpec& spec, const Durability& durability) const {
   const placement::Keys keys = TRY(placement_keys(name_));
   const placement::Definition wanted = TRY(library::placement_definition(spec, durability));
-  const placement::Definition stored = TRY(library::create_unless_exists(*engine_, keys, wanted));
+  // A program calls this function at its start, so keep_trying() applies.
+  Result<placement::Definition> found = library::create_unless_exists(*engine_, keys, wanted);
+  while (!found) {
+    const client::Resumption rule = library::resumption_of(*engine_);
+    if (!rule.keeps_trying() || !rule.waits(found.error(), client::Life::Starting)) return found.error();
+    std::this_thread::sleep_for(seconds(1));
+    found = library::create_unless_exists(*engine_, keys, wanted);
+  }
+  const placement::Definition& stored = *found;
   if (wanted.continues(stored)) return library::placement_settings(stored);
   return fail(Code::Exists, fmt::format("the placement {} exists and {}, which cannot change: use another name, or "
                                         "delete the placement",
@@ -168,11 +178,7 @@ Result<PlacementSettings> Placement::settings() const {
   return library::placement_settings(TRY(library::read_definition(*engine_, keys)).definition);
 }
 
-Result<> Placement::update(const std::function<void(PlacementSpec&)>& change, bool force) const {
-  return update_settings([&](PlacementSettings& stored) { change(stored.spec); }, force);
-}
-
-Result<> Placement::update_settings(const std::function<void(PlacementSettings&)>& change, bool force) const {
+Result<> Placement::update(const Callable<void(PlacementSettings&)>& change, bool force) const {
   const placement::Keys keys = TRY(placement_keys(name_));
   while (true) {
     const library::StoredDefinition stored = TRY(library::read_definition(*engine_, keys));
@@ -299,11 +305,6 @@ Result<std::vector<int>> Placement::accept_data_loss(std::optional<int> partitio
   const std::unique_ptr<PlacementSurvey> survey = TRY(PlacementSurvey::take(engine_, keys));
   const placement::Definition& definition = survey->board().definition();
   if (partition) TRY(placement::check_partition(definition, *partition));
-  if (!definition.is_strict()) {
-    return fail(Code::Refused, fmt::format("the placement {} is not strict, so its partitions start again after the "
-                                           "delay, or when the absent participants are given up",
-                                           keys.name()));
-  }
   std::vector<int> accepted;
   std::vector<placement::PartitionId> changed;  // since the survey
   for (placement::PartitionId each = 0; each < definition.partitions; ++each) {

@@ -16,7 +16,7 @@ namespace {
 
 placement::LocatedHolder locate_holder(const placement::Board& board, const placement::Partition& partition,
                                        const placement::Holder& holder) {
-  const placement::MemberRef member = present_member(holder, board.participants(), board.definition());
+  const placement::MemberRef member = present_member(holder, board.participants());
   if (member == nullptr) return {holder};
   placement::LocatedHolder located{holder, member->incarnation(), member->profile()->address};
   const placement::Model& model = board.definition().model;
@@ -64,10 +64,11 @@ std::string waiting_text(const placement::Board& board, placement::PartitionId p
   std::vector<std::string> causes;
   causes.reserve(holders->current.size());
   for (const placement::Holder& holder : holders->current) {
-    causes.push_back(fmt::format("{} {}", holder.id, hindrance_of(holder, board.participants(), board.definition())));
+    causes.push_back(fmt::format("{} {}", holder.id, hindrance_of(holder, board.participants())));
   }
-  return fmt::format("no holder can serve ({}): bring a holder back, or {}", fmt::join(causes, ", "),
-                     board.definition().is_strict() ? "accept the loss of data" : "wait for the end of the delay");
+  return fmt::format(
+      "no holder can serve ({}): bring a holder back, or {}", fmt::join(causes, ", "),
+      board.definition().keeps_waiting_for(*holders) ? "accept the loss of data" : "wait for the end of the delay");
 }
 
 std::string skipped_text(const placement::Board& board, const placement::PartitionView& view) {
@@ -113,12 +114,14 @@ DataStatus::Partition partition_data_status(const placement::Board& board, place
 
 DataSummary summarize_data(const placement::Board& board) {
   DataSummary summary;
-  if (!board.definition().is_strict()) return summary;
+  const placement::Definition& definition = board.definition();
   PartitionProblem waiting{"waits, because"};
   PartitionProblem skipping{"has used its timeout and goes on without"};
   PartitionProblem unreadable{"gets no version from"};
   for (placement::PartitionId partition = 0; partition < board.partitions().size(); ++partition) {
     const placement::Board::Entry& entry = board.partitions()[partition];
+    // A partition without declared data waits only during the delay, which is no problem.
+    if (!definition.is_strict() && !(entry.holders && definition.keeps_waiting_for(*entry.holders))) continue;
     const placement::PartitionView view = board.view_of(entry);
     waiting.add(partition, waiting_text(board, partition, view));
     skipping.add(partition, skipped_text(board, view));

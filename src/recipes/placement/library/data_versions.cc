@@ -9,16 +9,9 @@
 #include <fmt/format.h>
 
 #include "recipes/placement/library/extensions.h"
-#include "recipes/placement/library/participant_state.h"
 #include "recipes/placement/loss.h"
 
 namespace witan {
-
-Participant with_versions(const Participant& participant, DataVersionReader reader) {
-  Participant copy = participant;
-  library::ParticipantState::detach(copy).read_version = std::move(reader);
-  return copy;
-}
 
 DataVersions::DataVersions(Placement placement) : placement_(std::move(placement)) {}
 
@@ -26,14 +19,17 @@ Result<> DataVersions::enable(std::optional<std::chrono::nanoseconds> timeout) c
   const auto access = TRY(library::PlacementAccess::of(placement_));
   return change_extensions(access, [&](placement::Extensions& extensions) {
     extensions.compares_versions = true;
+    extensions.trusts_holders = false;
     if (timeout) extensions.holder_timeout = library::placement_span(*timeout);
   });
 }
 
 Result<> DataVersions::disable() const {
   const auto access = TRY(library::PlacementAccess::of(placement_));
-  return change_extensions(access, [](placement::Extensions& extensions) {
+  const bool is_strict = TRY(library::read_definition(*access.engine, access.keys)).definition.is_strict();
+  return change_extensions(access, [&](placement::Extensions& extensions) {
     extensions.compares_versions = false;
+    extensions.trusts_holders = is_strict;
     extensions.holder_timeout = {};
   });
 }

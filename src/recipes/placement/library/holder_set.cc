@@ -72,7 +72,7 @@ HolderSet::HolderSet(const Placement& placement, int partition, Revision fencing
     : state_(std::make_shared<library::HolderSetState>(placement.engine_, placement.name_, partition, fencing_token)) {}
 
 // All holders get the write before the first removal, so that a refused removal leaves no healthy holder behind.
-Result<> HolderSet::replicate(const std::function<Result<>(const Holder&)>& send) const {
+Result<> HolderSet::replicate(const Callable<Result<>(const Holder&)>& send) const {
   const auto lock = TRY(state_->lock());
   const std::vector<placement::LocatedHolder> recipients = TRY(state_->recipients());
   std::vector<std::string> failed;

@@ -28,7 +28,9 @@ using HopHandler = std::function<Result<>(const placement::Hop&, Transition&)>;
 // One call of run().
 class ParticipantRun {
  public:
-  ParticipantRun(const ParticipantState& state, const HopHandler& handler) : state_(state), handler_(handler) {}
+  ParticipantRun(const ParticipantState& state, const HopHandler& handler, const RunOptions& options,
+                 DataVersionReader reader)
+      : state_(state), handler_(handler), on_start_(options.on_start), read_version_(std::move(reader)) {}
 
   Result<> run(const std::stop_token& stop, placement::ParticipantOptions options) {
     TRY(threads_.start());
@@ -76,7 +78,7 @@ class ParticipantRun {
               gate.open(static_cast<int>(role.partition), state, holdings_.at(role.id));
             }};
     const auto on_start = [this] {
-      if (state_.on_start) executor_.post([this] { state_.on_start(); });
+      if (on_start_) executor_.post([this] { on_start_(); });
     };
     const auto on_model = [this, &gate](const placement::Model& model) {
       gate.set_model(model);
@@ -92,7 +94,7 @@ class ParticipantRun {
   }
 
   placement::VersionReader version_reader() {
-    if (!state_.read_version) return nullptr;
+    if (!read_version_) return nullptr;
     return [this](placement::PartitionId partition, Function<void(Result<placement::Version>)> done) {
       threads_.run([this, partition, done = std::move(done)]() mutable {
         tell([version = read_version(partition), done = std::move(done)](placement::Participant&) mutable {
@@ -105,7 +107,7 @@ class ParticipantRun {
   Result<placement::Version> read_version(placement::PartitionId partition) const {
     if (auto refused = session().engine().refusal()) return *std::move(refused);
     Result<DataVersion> version;
-    const auto thrown = exception_of([&] { version = state_.read_version(static_cast<int>(partition)); });
+    const auto thrown = exception_of([&] { version = read_version_(static_cast<int>(partition)); });
     if (thrown) return fail(Code::Unknown, "the function threw: " + *thrown);
     if (!version) return version.error();
     return placement::Version{version->token, version->sequence};
@@ -155,11 +157,18 @@ class ParticipantRun {
     if (auto refused = session().engine().refusal()) return *std::move(refused);
     Result<> outcome;
     const auto thrown = exception_of([&] { outcome = handler_(hop, transition); });
-    return thrown ? fail(Code::Unknown, "the handler threw: " + *thrown) : outcome;
+    if (!thrown) return outcome;
+    session().engine().report({Code::Unknown,
+                               fmt::format("the handler of the transition {} -> {} of partition {} threw: {}", hop.from,
+                                           hop.to, hop.partition, *thrown),
+                               Error::Kind::Handler});
+    return fail(Code::Unknown, "the handler threw: " + *thrown);
   }
 
   const ParticipantState& state_;
   const HopHandler& handler_;
+  const Callable<void()> on_start_;       // may be empty
+  const DataVersionReader read_version_;  // likewise
   CallerExecutor executor_;
 
   // Used on the loop only
@@ -173,25 +182,26 @@ class ParticipantRun {
 
 // Participant::run_with_data(), or Participant::run() without `data`.
 Result<> run_participant(ParticipantState& state, const std::stop_token& stop, const HopHandler& handler,
-                         const std::optional<DataOptions>& data) {
+                         const std::optional<DataOptions>& data, const RunOptions& run_options) {
   const ParticipantOptions& given = state.options;
   if (auto refused = state.session->engine().refusal()) return *std::move(refused);
   TRY(state.keys);
   placement::Profile profile =
       TRY(placement_profile({given.id, given.zone, given.address, given.weight, given.capacity, given.tags}));
   if (data) profile.storage = data->storage;
-  profile.capacities = state.capacities;
+  profile.capacities = given.capacities;
   TRY(placement::check(profile));
   placement::ParticipantOptions options{.id = given.id,
                                         .profile = std::move(profile),
                                         .hand_over = Wait(given.hand_over).limit(),
                                         .patience = state.session->ttl() + kExpirySlack,
-                                        .keeps_data = data.has_value()};
+                                        .keeps_data = data && !data->storage.empty()};
   if (given.controls) options.controller = TRY(controller_options(given.control, given.id));
   if (stop.stop_requested()) return {};
-  if (state.runs->exchange(true)) return fail(Code::Refused, "the participant runs already");
-  const Result<> result = ParticipantRun(state, handler).run(stop, std::move(options));
-  *state.runs = false;
+  if (state.runs.exchange(true)) return fail(Code::Refused, "the participant runs already");
+  const Result<> result =
+      ParticipantRun(state, handler, run_options, data ? data->read_version : nullptr).run(stop, std::move(options));
+  state.runs = false;
   return result;
 }
 
@@ -212,32 +222,27 @@ Transition::Transition(Role role, std::string from, std::string to, TransitionRe
 Participant::Participant(const Session& session, const std::string& name, ParticipantOptions options)
     : state_(std::make_shared<library::ParticipantState>(library::Access::state(session), name, std::move(options))) {}
 
-Participant Participant::with_start_notice(std::function<void()> on_start) const {
-  Participant participant = *this;
-  library::ParticipantState::detach(participant).on_start = std::move(on_start);
-  return participant;
-}
-
-Result<> Participant::run(const std::stop_token& stop, const TransitionHandler& handler) const {
+Result<> Participant::run(const std::stop_token& stop, const TransitionHandler& handler,
+                          const RunOptions& options) const {
   const std::shared_ptr<library::ParticipantState> state = state_;
   const auto on_hop = [&](const placement::Hop&, Transition& transition) { return handler(transition); };
-  return library::run_participant(*state, stop, on_hop, std::nullopt);
+  return library::run_participant(*state, stop, on_hop, std::nullopt, options);
 }
 
 Result<> Participant::run_with_data(const std::stop_token& stop, const DataTransitionHandler& handler,
-                                    const DataOptions& options) const {
+                                    const DataOptions& data, const RunOptions& options) const {
   const std::shared_ptr<library::ParticipantState> state = state_;
-  const placement::Holder self{state->options.id, options.storage};
+  const placement::Holder self{state->options.id, data.storage};
   const auto on_hop = [&](const placement::Hop& hop, Transition& plain) -> Result<> {
     library::Engine& engine = state->session->engine();
-    library::TransitionData data = TRY(read_transition_data(engine, *state->keys, hop, self, plain.stop_token()));
+    library::TransitionData holders = TRY(read_transition_data(engine, *state->keys, hop, self, plain.stop_token()));
     // exit() may have begun during the read.
     if (auto refused = engine.refusal()) return *std::move(refused);
     DataTransition transition = library::ParticipantState::with_data(
-        std::move(plain), std::make_shared<const library::TransitionData>(std::move(data)));
+        std::move(plain), std::make_shared<const library::TransitionData>(std::move(holders)));
     return handler(transition);
   };
-  return library::run_participant(*state, stop, on_hop, options);
+  return library::run_participant(*state, stop, on_hop, data, options);
 }
 
 }  // namespace witan

@@ -35,11 +35,6 @@ class ParticipantState {
   static DataTransition with_data(Transition transition, std::shared_ptr<const TransitionData> data) {
     return {std::move(transition), std::move(data)};
   }
-  // Gives the handle a copy of its state, so that a change of the last three fields leaves other handles alone.
-  static ParticipantState& detach(Participant& participant) {
-    participant.state_ = std::make_shared<ParticipantState>(*participant.state_);
-    return *participant.state_;
-  }
   // As Participant::enter().
   Result<Role> enter(int partition, std::string_view state,
                      PartitionGate::Deadline deadline = PartitionGate::Deadline::max()) const;
@@ -49,10 +44,7 @@ class ParticipantState {
   const ParticipantOptions options;
   const std::shared_ptr<PartitionGate> gate = std::make_shared<PartitionGate>();
   const std::shared_ptr<PartitionTasks> tasks = std::make_shared<PartitionTasks>();
-  const std::shared_ptr<std::atomic<bool>> runs = std::make_shared<std::atomic<bool>>(false);
-  std::function<void()> on_start;  // may be empty
-  DataVersionReader read_version;  // likewise
-  placement::NamedAmounts capacities;
+  std::atomic<bool> runs = false;
 };
 
 }  // namespace witan::library

@@ -122,14 +122,13 @@ TEST_F(LibraryPlacementTest, CallsReachTheReplicasOfTheirKeys) {
 TEST_F(LibraryPlacementTest, EnsureKeepsWhatAnOperatorHasSet) {
   const PlacementSpec spec{.partitions = 2, .replicas = 2};
   ASSERT_TRUE(placement.ensure(spec, {.strict = true}));
-  ASSERT_TRUE(placement.update_settings([](PlacementSettings& stored) { stored.durability.min_holders = 2; }));
-  ASSERT_TRUE(placement.update([](PlacementSpec& stored) { stored.replicas = 3; }));
+  ASSERT_TRUE(placement.update([](PlacementSettings& stored) { stored.durability.min_holders = 2; }));
+  ASSERT_TRUE(placement.update([](PlacementSettings& stored) { stored.spec.replicas = 3; }));
   EXPECT_EQ(placement.ensure(spec, {.strict = true}).value(),
             (PlacementSettings{{.partitions = 2, .replicas = 3}, {.strict = true, .min_holders = 2}}));
   EXPECT_THAT(placement.ensure(spec).error().message, HasSubstr("is strict"));
   EXPECT_THAT(placement.ensure({.partitions = 3}, {.strict = true}).error().message, HasSubstr("has 2 partitions"));
-  EXPECT_EQ(placement.update_settings([](PlacementSettings& stored) { stored.durability = {}; }).error().code,
-            Code::Invalid);
+  EXPECT_EQ(placement.update([](PlacementSettings& stored) { stored.durability = {}; }).error().code, Code::Invalid);
   EXPECT_THAT(Participant(Session(client), "/p", {.id = "a"}).run({}, obey).error().message,
               HasSubstr("run_with_data"));
 }
@@ -257,7 +256,7 @@ TEST_F(LibraryPlacementTest, HandOverWaitsForAdmittedRequestsAndRejectsNewOnes) 
   const std::stop_token old_stop = request->stop_token();
   std::promise<Result<>> drained;
   const Watch drain = placement.drain("a", {}, [&](Result<> result) { drained.set_value(std::move(result)); });
-  status_when([&](const PlacementStatus&) { return !a.me.enter(0); });
+  status_when([&](const PlacementStatus&) { return !a.me.enter(0).has_value(); });
   std::future<Result<Reply>> call = std::async([&] { return Router(client, "/p").call(caller, "k", "who", "", 60s); });
   EXPECT_EQ(call.wait_for(50ms), std::future_status::timeout);
   EXPECT_TRUE(request->transaction().put("/data", "last write of a").commit());

@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 
 #include "recipes/placement/library/extensions.h"
-#include "recipes/placement/library/participant_state.h"
 #include "recipes/placement/planner/weighted_planner.h"
 
 namespace witan {
@@ -85,12 +84,6 @@ std::vector<ParticipantLoad> participant_loads(const placement::PlanInput& input
 
 }  // namespace
 }  // namespace library
-
-Participant with_capacities(const Participant& participant, DimensionAmounts capacities) {
-  Participant copy = participant;
-  library::ParticipantState::detach(copy).capacities = std::move(capacities);
-  return copy;
-}
 
 PlacementWeights::PlacementWeights(Placement placement) : placement_(std::move(placement)) {}
 

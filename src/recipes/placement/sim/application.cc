@@ -25,6 +25,7 @@ constexpr Duration kCallTimeout = seconds(3);
 struct Farm {
   const placement::Keys keys{kPlacementName};
   placement::Definition definition;
+  bool declares_data = false;  // the participants name their storage
   // By partition and id: the replicas that serve, with the fencing token of a primary and else 0.
   std::map<placement::PartitionId, std::map<std::string, placement::Revision>> serving{};
 };
@@ -43,7 +44,7 @@ class HealthyParticipant final : public Instance {
  private:
   placement::ParticipantOptions options() const {
     placement::ParticipantOptions made{.id = site_.id, .controller = {{.name = site_.id}}};
-    made.profile.storage = site_.disk;
+    if (farm_.declares_data) made.profile.storage = site_.disk;
     return made;
   }
 
@@ -95,6 +96,7 @@ class Participants final : public Application {
                              .delay = milliseconds(rng.chance(1, 4) ? 0 : rng.between(100, 8000))}} {
     farm_.definition.replicas = rng.between(1, 3);
     if (rng.chance(1, 3)) farm_.definition.strictness = placement::Strictness::Strict;
+    farm_.declares_data = farm_.definition.is_strict() || rng.chance(1, 3);
   }
 
   std::unique_ptr<Instance> start(Site site) override {
@@ -142,12 +144,12 @@ class Participants final : public Application {
     if (!board.participants().frozen().empty()) {
       for (const auto& [id, request] : absence_acceptances(board, farm_.keys)) send(request);
     }
-    for (placement::PartitionId partition = 0; needs_drains() && partition < board.partitions().size(); ++partition) {
+    for (placement::PartitionId partition = 0; partition < board.partitions().size(); ++partition) {
       if (const auto request = loss_acceptance(board, farm_.keys, partition, truth.revision())) send(*request);
     }
   }
 
-  bool needs_drains() const override { return farm_.definition.is_strict(); }
+  bool needs_drains() const override { return farm_.declares_data; }
 
  private:
   Farm farm_;

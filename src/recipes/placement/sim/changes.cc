@@ -34,7 +34,8 @@ stored::Definition stored_definition(const placement::Definition& definition) {
           .throttle = static_cast<size_t>(definition.throttle),
           .total_throttle = static_cast<size_t>(definition.total_throttle),
           .maintenance = definition.maintenance,
-          .strict = definition.is_strict()};
+          .strict = definition.is_strict(),
+          .copies = definition.model.has_standby()};
 }
 
 stored::Change stored_replica(const placement::Model& model, const placement::ParsedKey& key,
@@ -67,6 +68,7 @@ stored::Holders holder_names(placement::PartitionId partition, const placement::
   for (const placement::Holder& each : record.current) names.current.insert(each.id + each.storage);
   for (const placement::FormerHolder& each : record.former) names.former.insert(each.holder.id + each.holder.storage);
   names.epoch = record.epoch;
+  names.is_declared = record.has_declared_data();
   if (!record.versions) return names;
   names.confirmed = record.versions->confirmed;
   names.timeouts = record.versions->timeouts;

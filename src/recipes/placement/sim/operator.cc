@@ -34,7 +34,7 @@ void PlacementOperator::read() {
     if (!keys.contains(recorded_.keys.definition())) return define(keys, recorded_.parameters.definition);
     recorded_.created = true;
     recorded_.calm ? repair(keys) : act(keys);
-    if (recorded_.parameters.definition.is_strict()) accept_losses(keys, response->header.revision);
+    if (recorded_.parameters.declares_data) accept_losses(keys, response->header.revision);
   };
   api_.range({.key = all, .range_end = client::prefix_end(all)}, kPlacementCallTimeout, guard_.wrap(on_read));
 }
@@ -135,7 +135,7 @@ void PlacementOperator::weigh(const Snapshot& keys, placement::PartitionId parti
 
 bool PlacementOperator::needs_operator(const placement::PartitionView& view) const {
   const auto has_disk = [this](const placement::Holder& each) {
-    return recorded_.disks.at(each.id).identity == each.storage;
+    return each.storage.empty() || recorded_.disks.at(each.id).identity == each.storage;
   };
   const placement::Holders& holders = view.holders.value();
   if (!holders.versions) return std::ranges::none_of(holders.current, has_disk);

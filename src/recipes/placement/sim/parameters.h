@@ -26,6 +26,7 @@ struct PlacementParameters {
   uint64_t drains = 0;              // in each round of the operator
   uint64_t changes = 0;             // of the definition, likewise
   uint64_t deposals = 0;            // of the controller, likewise
+  bool declares_data = true;        // the participants name their storage
   uint64_t lost_disks = 0;          // at each start of a participant
   uint64_t lost_messages = 0;       // between the replicas of a strict placement
   uint64_t old_disks = 0;           // at each start of the first participant, in a placement that compares versions

@@ -23,6 +23,8 @@ class HoldersTest : public PlacementTest {
   void begin(Definition definition, const std::string& letters) {
     definition.partitions = 1;
     definition.max_absent_percent = 100;
+    // The programs report versions, so the controller would otherwise compare them in every strict placement.
+    definition.extensions.trusts_holders = definition.is_strict() && !definition.extensions.compares_versions;
     prefer(letters);
     settle(definition, "z");
     for (const char letter : letters) {

@@ -60,6 +60,8 @@ void PlacementStore::replay(const stored::Holders& change) {
   if ((loses_all || change.epoch > before.epoch) && by_operator_)
     accepted_losses_[change.partition].push_back(revision_);
   if (loses_all && !by_operator_) add_violation("holders", change.partition, "the last holder leaves");
+  if (change.epoch > before.epoch && before.is_declared && definition_.copies && !by_operator_)
+    add_violation("declared", change.partition, "an epoch begins without the declared data");
   holders_.at(change.partition) = change;
 }
 

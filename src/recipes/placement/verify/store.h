@@ -10,6 +10,7 @@
 //   controller   each write of a partition's owners or orders comes from the controller that leads at its revision
 //   dropped      a serving replica is dropped only while `replicas` others serve
 //   holders      the record does not name a dropped replica, and only the operator removes the last holder
+//   declared     only the operator lets a partition start again without a holder that has named its storage
 //   minimum      a resting holder is stopped only while `least` others serve, unless its participant leaves
 //   throttle     a throttled order is given only while fewer orders than each limit are pending
 //   maintenance  during maintenance, only an owner, a holder or a former holder of a partition gets a replica
@@ -47,6 +48,7 @@ struct Definition {
   size_t total_throttle = 1;
   bool maintenance = false;
   bool strict = false;
+  bool copies = false;  // a replica can copy the data of another one
 };
 struct ReplicaId {
   uint32_t partition = 0;
@@ -86,6 +88,7 @@ struct Holders {
   // In a placement that compares versions:
   std::optional<std::map<std::string, int64_t>> confirmed{};  // the incarnation of each id
   int64_t timeouts = 0;
+  bool is_declared = false;  // a holder has named its storage
 };
 struct Registration {
   std::string participant;
