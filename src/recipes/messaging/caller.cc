@@ -32,8 +32,9 @@ bool may_retry(const CallSpec& spec, const Outcome& outcome) {
 
 }  // namespace
 
-Caller::Caller(env::Loop& loop, env::Network& network, Identity identity, Rng rng)
-    : loop_(loop), network_(network), identity_(std::move(identity)), directory_(rng) {}
+Caller::Caller(env::Loop& loop, env::Network& network, Identity identity, Rng rng, SecureNetwork secure_network)
+    : loop_(loop), network_(network), secure_network_(std::move(secure_network)), identity_(std::move(identity)),
+      directory_(rng) {}
 
 Caller::~Caller() {
   for (const auto& [id, call] : calls_) loop_.cancel(call.timer);
@@ -186,7 +187,11 @@ Link& Caller::link_to(Directory::Entry& entry) {
   // The erasure is posted, because a link must not be destroyed inside its own callback.
   handlers.on_end = [this, link = entry.link] { loop_.post(guard_.wrap([this, link] { links_.erase(link); })); };
   const env::Address address = *env::parse_address(entry.member.address);
-  return *(links_[entry.link] = std::make_unique<Link>(loop_, network_, address, std::move(handlers)));
+  const std::string& credentials = entry.member.credentials;
+  const std::unique_ptr<env::Network> secured =
+      secure_network_ && !credentials.empty() ? secure_network_(credentials) : nullptr;
+  env::Network& network = secured == nullptr ? network_ : *secured;
+  return *(links_[entry.link] = std::make_unique<Link>(loop_, network, address, std::move(handlers)));
 }
 
 // Updates the load and the avoidance of the member.

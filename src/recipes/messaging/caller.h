@@ -62,8 +62,11 @@ class Caller {
     std::string group;
     std::string id;  // may be empty
   };
+  // Returns the network to a member that has published Member::credentials; null if they are unusable. The result is
+  // destroyed as soon as the connection attempt has begun.
+  using SecureNetwork = Function<std::unique_ptr<env::Network>(const std::string& credentials)>;
   // `loop` and `network` must outlive the caller. The destructor drops the callbacks.
-  Caller(env::Loop& loop, env::Network& network, Identity identity, Rng rng);
+  Caller(env::Loop& loop, env::Network& network, Identity identity, Rng rng, SecureNetwork secure_network = nullptr);
   ~Caller();
 
   // Updates the view with the events of a Follower, which watches the group's keys.
@@ -138,6 +141,7 @@ class Caller {
 
   env::Loop& loop_;
   env::Network& network_;
+  SecureNetwork secure_network_;  // may be null
   const Identity identity_;
   Directory directory_;
   bool has_view_ = false;

@@ -14,6 +14,8 @@ struct Member {
   client::Revision incarnation = 0;  // the create revision of its two keys
   std::string address;               // env::parse_address() accepts it
   std::string data;
+  // The certificate and the private key, in PEM, that both ends of a call to this member use; empty: none.
+  std::string credentials = {};
 
   friend bool operator==(const Member&, const Member&) = default;
 };

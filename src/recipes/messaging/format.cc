@@ -138,15 +138,10 @@ Status status_of(Fate fate, const Error& error) {
       .message = std::string(fate == Fate::Ran ? kRanPrefix : kNotRunPrefix).append(error.message, 0, kMaxStatusText)};
 }
 
-// The first prefix decides, because the handler's own text may quote another call.
-bool quotes_handler(std::string_view message) {
-  return message.starts_with("member ") && message.find(kRanPrefix) < message.find(kNotRunPrefix);
-}
-
 Outcome outcome_of(const Status& status) {
   const auto* row = std::ranges::find(kCodeRows, status.code, &CodeRow::second);
   const Code code = row == kCodeRows.end() ? Code::Unknown : row->first;
-  if (status.message.starts_with(kRanPrefix)) return {Fate::Ran, Error{code, status.message}};
+  if (status.message.starts_with(kRanPrefix)) return {Fate::Ran, Error{code, status.message, Error::Kind::Handler}};
   if (status.message.starts_with(kNotRunPrefix)) return {Fate::NotRun, Error{code, status.message}};
   if (status.message == kUnfinishedText) return outcome_of(status_of(Fate::NotRun, {code, status.message}));
   if (status.code == GrpcStatus::Unimplemented) {

@@ -117,7 +117,5 @@ struct Status {
 Status status_of(Fate fate, const Error& error);
 // The outcome of a call that ended with another status than Ok. The message continues a sentence about the member.
 Outcome outcome_of(const Status& status);
-// Whether an error of Caller quotes a handler.
-bool quotes_handler(std::string_view message);
 
 }  // namespace witan::messaging

@@ -91,7 +91,7 @@ void MemberTable::store(const client::KeyValue& kv, bool deleted, Ids& touched) 
 
 // Joins the two keys of a member by their lease (docs/internals/formats/messages.md):
 //
-//   id key      NAME.~v1/id/ID
+//   id key      NAME.~v1/id/ID  -> a random text, and optionally a line feed and the credentials
 //   member key  NAME/LEASE      -> "host:port", a line feed, the member's data
 std::optional<Member> MemberTable::derive(const std::string& id) const {
   const auto id_key = id_keys_.find(id);
@@ -105,7 +105,10 @@ std::optional<Member> MemberTable::derive(const std::string& id) const {
   }
   std::string address = kv.value.substr(0, line);
   if (!env::parse_address(address)) return std::nullopt;
-  return Member{id, kv.create_revision, std::move(address), kv.value.substr(line + 1)};
+  const std::string& id_value = id_key->second.value;
+  const size_t end_of_text = id_value.find('\n');
+  return Member{id, kv.create_revision, std::move(address), kv.value.substr(line + 1),
+                end_of_text == std::string::npos ? "" : id_value.substr(end_of_text + 1)};
 }
 
 const Member* MemberTable::member(const std::string& id) const {

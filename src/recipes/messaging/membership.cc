@@ -63,6 +63,14 @@ void Membership::leave(Task done) {
   });
 }
 
+std::string Membership::id_value(const Attempt& attempt) const {
+  return self_.credentials.empty() ? attempt.nonce : attempt.nonce + "\n" + self_.credentials;
+}
+
+bool Membership::is_id_taken() const {
+  return !(attempt_ && attempt_->in_doubt) && follower_.table().obstacle(self_.id, session_.lease()) != nullptr;
+}
+
 std::string Membership::obstacle() const {
   if (follower_.revision() == 0) return "no server has answered";
   if (session_.lease() == 0) return "the session gets no lease, because the servers are unreachable or full";
@@ -127,7 +135,7 @@ void Membership::claim() {
   request.compare = {Compare::mod_revision(ticket, CompareResult::Equal, attempt_->ticket),
                      Compare::create_revision(id, CompareResult::Equal, 0),
                      Compare::create_revision(member, CompareResult::Equal, 0)};
-  request.success = {{PutRequest{.key = id, .value = attempt_->nonce, .lease = attempt_->lease}},
+  request.success = {{PutRequest{.key = id, .value = id_value(*attempt_), .lease = attempt_->lease}},
                      {PutRequest{.key = member, .value = self_.address + "\n" + self_.data, .lease = attempt_->lease}},
                      {DeleteRangeRequest{.key = ticket}}};
   request.failure = {{RangeRequest{.key = id}}, {RangeRequest{.key = ticket}}};
@@ -141,7 +149,7 @@ void Membership::on_claimed(const client::TxnResponse& response) {
     return proceed();
   }
   // An earlier copy of the write has succeeded.
-  if (const client::KeyValue* id = first_key(response, 0); id != nullptr && id->value == attempt_->nonce) {
+  if (const client::KeyValue* id = first_key(response, 0); id != nullptr && id->value == id_value(*attempt_)) {
     attempt_->incarnation = id->create_revision;
     return proceed();
   }
@@ -193,7 +201,7 @@ void Membership::drop_attempt(Task done) {
                           .success = {{DeleteRangeRequest{.key = key}}},
                           .failure = {}});
     }
-    requests.push_back({.compare = {Compare::value(id, CompareResult::Equal, attempt->nonce)},
+    requests.push_back({.compare = {Compare::value(id, CompareResult::Equal, id_value(*attempt))},
                         .success = {{DeleteRangeRequest{.key = id}}, erase_member, erase_ticket},
                         .failure = {erase_ticket}});
   }

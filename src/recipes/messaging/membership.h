@@ -38,6 +38,8 @@ class Membership {
   // Deletes the keys, with retries for as long as the Api lives, and then calls `done` if it is set. The membership may
   // be destroyed meanwhile. It does not join again.
   void leave(Task done);
+  // Whether a key of another member keeps the program from joining.
+  bool is_id_taken() const;
   // Describes why the program is no member yet.
   std::string obstacle() const;
 
@@ -45,7 +47,7 @@ class Membership {
   // One join under one lease.
   struct Attempt {
     LeaseId lease = 0;
-    std::string nonce;         // the name of the ticket, and the value of the id key
+    std::string nonce;         // the name of the ticket, and the beginning of the id key's value
     Revision ticket = 0;       // the mod revision of the ticket; 0: not written
     bool in_doubt = false;     // the second write was sent, and its outcome is unknown
     Revision incarnation = 0;  // 0: not joined
@@ -53,6 +55,7 @@ class Membership {
   };
 
   const Keys& keys() const { return follower_.table().keys(); }
+  std::string id_value(const Attempt& attempt) const;
   template <class Next>
   auto then(Next next);
   void put_ticket();

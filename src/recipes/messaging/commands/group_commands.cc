@@ -128,7 +128,8 @@ int join_group(const Client& client, const ClientCommand& command, const Argumen
   SignalQueue signals;
   const std::string name = arguments.text("NAME");
   MessengerOptions options{.id = arguments.text("--id"), .advertise = arguments.text("--advertise")};
-  options.listen = arguments.text("--listen", options.listen);
+  options.listen = arguments.text("--listen");
+  options.insecure = arguments.has("--insecure-calls");
   options.tls = group_tls_of(arguments);
   options.data = arguments.text("--data");
   options.concurrency = static_cast<size_t>(arguments.number("--concurrency", 8));
@@ -251,7 +252,7 @@ Subcommand join_subcommand() {
           "Joins, leaves and broadcasts are printed. A signal ends the membership after the running calls.\n",
           {kGroupName,
            {"--id", GroupKind::Name, "the id of this member", "ID", true},
-           {"--listen", GroupKind::Name, "address for calls, which are open to all without TLS (default: 127.0.0.1:0)",
+           {"--listen", GroupKind::Name, "address for calls (default: the address towards the cluster, any port)",
             "HOST:PORT"},
            {"--advertise", GroupKind::Name, "address by which others reach this member", "HOST[:PORT]"},
            {"--data", GroupKind::Text, "anything that others need to know", "TEXT"},
@@ -259,6 +260,7 @@ Subcommand join_subcommand() {
            {"--ttl", GroupKind::Duration, "a silent member is removed after this time (default: 10s)", "DURATION",
             false, 1000},
            {"--wait", GroupKind::Duration, "give up if the id is not free within this time", "DURATION", false, 1},
+           {"--insecure-calls", GroupKind::Switch, "answer everybody in plain text, even on a secured cluster"},
            kKeepTrying,
            kCallCacert,
            kCallCert,

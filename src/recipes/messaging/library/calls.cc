@@ -30,7 +30,10 @@ MessengerCalls::MessengerCalls(std::shared_ptr<Engine> engine, messaging::Caller
     : engine_(std::move(engine)),
       loop_({.name = "witan-calls", .idle = [this] { return caller_.idle() && completions_.empty(); }}),
       credentials_(std::move(credentials)), tls_(group_network(loop_, credentials_)),
-      caller_(loop_.loop(), tls_ == nullptr ? loop_ : *tls_, std::move(identity), Rng(os::random_seed())),
+      caller_(loop_.loop(), tls_ == nullptr ? loop_ : *tls_, std::move(identity), Rng(os::random_seed()),
+              [this](const std::string& published) {
+                return group_network(loop_, load_member_credentials(published).value_or(nullptr));
+              }),
       subscribers_(*engine_, caller_.directory()) {}
 
 std::function<void(Task)> MessengerCalls::poster() {

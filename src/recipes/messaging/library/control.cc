@@ -38,6 +38,7 @@ void MessengerControl::start(std::shared_ptr<MessengerService> service, const Wa
   service_ = std::move(service);
   last_refusal_.clear();
   self_.address = service_->address();
+  self_.credentials = service_->published_credentials();
   Waiter<Peer>& waiter = starting_.emplace(loop_, std::move(done));
   messaging::Membership::Handlers handlers;
   handlers.on_claim = [this] { service_->open(); };
@@ -48,6 +49,11 @@ void MessengerControl::start(std::shared_ptr<MessengerService> service, const Wa
   })](Error error) { loop_.post([end = end, error = std::move(error)]() mutable { end(error); }); };
   membership_ =
       std::make_unique<messaging::Membership>(session_, follower_, self_, Rng(rng_.next()), std::move(handlers));
+  loop_.call_at(loop_.now() + client::Troubles::kLastingRefusal, waiter.guard.wrap([this] {
+    if (!membership_->is_id_taken()) return;
+    session_.api().troubles().report(
+        {Code::Exists, fmt::format("the join of {} waits, because {}", group_, membership_->obstacle())});
+  }));
   waiter.limit(loop_, wait, [this] {
     const std::string refusal = last_refusal_.empty() ? "" : "; the last refusal was: " + last_refusal_;
     end_start(

@@ -17,7 +17,6 @@
 #include "recipes/messaging/library/calls.h"
 #include "recipes/messaging/library/control.h"
 #include "recipes/messaging/library/service.h"
-#include "witan/causes.h"
 
 namespace witan {
 namespace library {
@@ -246,8 +245,6 @@ Result<std::shared_ptr<MessengerCalls>> calls_of(const Messenger& messenger) {
 }
 
 }  // namespace library
-
-bool is_handler_error(const Error& error) { return messaging::quotes_handler(error.message); }
 
 const Peer* peer_for(const std::vector<Peer>& members, std::string_view key) {
   const auto best = std::ranges::max_element(members, {}, [hash = messaging::hash_of(key)](const Peer& peer) {

@@ -1,5 +1,6 @@
 #include "recipes/messaging/library/service.h"
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <exception>
@@ -45,11 +46,16 @@ Result<env::Address> advertised_address(const std::string& advertise, env::Addre
                                          hosts.size()));
 }
 
-// Runs user code. Returns an error if the code throws.
-template <class Action>
-Result<> guarded_handler(Action action) {
-  const auto thrown = exception_of(action);
-  return thrown ? fail(Code::Unknown, "the handler threw an exception: " + *thrown) : Result<>();
+// The default of MessengerOptions::listen: the address from which this machine reaches the cluster. The other programs
+// reach the cluster too, so they are most likely in that network.
+Result<env::Address> default_listen_address(const std::vector<env::Address>& cluster) {
+  std::string routed = os::own_address_towards_any(cluster);
+  if (!routed.empty()) return env::Address{.host = std::move(routed), .port = 0};
+  const auto is_known = [](const env::Address& server) { return !os::addresses_of_host(server.host).empty(); };
+  if (std::ranges::any_of(cluster, is_known)) return env::Address{.host = "127.0.0.1", .port = 0};
+  return fail(Code::Unavailable,
+              "the member cannot tell its own address, because the name of no server resolves: try "
+              "again, or name the address to listen on");
 }
 
 }  // namespace
@@ -139,7 +145,12 @@ Result<> MessengerService::listen(const MessengerOptions& options, std::shared_p
   std::vector<env::AcceptTarget> targets;
   targets.push_back(
       {&loop_.loop(), [this](std::unique_ptr<env::Connection> connection) { server_.accept(std::move(connection)); }});
-  const env::Address address = TRY(env::parse_address(options.listen));
+  const env::Address address =
+      TRY(options.listen.empty() ? default_listen_address(engine_->endpoints()) : env::parse_address(options.listen));
+  if (credentials == nullptr && engine_->is_secured() && !options.insecure) {
+    published_credentials_ = TRY(make_member_credentials());
+    credentials = TRY(load_member_credentials(published_credentials_));
+  }
   const std::unique_ptr<env::Network> tls = group_network(loop_, std::move(credentials));
   listener_ = TRY((tls == nullptr ? loop_ : *tls).listen(address, std::move(targets)));
   address_ = TRY(advertised_address(options.advertise, listener_->local(), engine_->endpoints())).text();
@@ -185,16 +196,29 @@ void MessengerService::run(uint64_t id, size_t method, const Request& request) {
     outcome.result = Error{Code::Timeout, "the deadline passed in its queue"};
   } else if (const auto* handler = std::get_if<Handler>(entry.get())) {
     outcome.fate = Fate::Ran;
-    if (Result<> ran = guarded_handler([&] { outcome.result = (*handler)(request); }); !ran)
+    if (Result<> ran = run_handler(request, [&] { outcome.result = (*handler)(request); }); !ran)
       outcome.result = ran.error();
   } else {
     const auto responder = std::make_shared<ResponderState>(self_.lock(), id);
     const Result<> ran =
-        guarded_handler([&] { std::get<DeferredHandler> (*entry)(request, ResponderState::handle(responder)); });
+        run_handler(request, [&] { std::get<DeferredHandler> (*entry)(request, ResponderState::handle(responder)); });
     if (!ran) responder->respond(ran.error());
     return;
   }
   loop_.loop().post(answer(id, std::move(outcome)));
+}
+
+// At most one exception a second is reported, because callers decide how often a handler runs.
+Result<> MessengerService::run_handler(const Request& request, Function<void()> action) {
+  const auto thrown = exception_of(std::move(action));
+  if (!thrown) return {};
+  const Instant now = loop_.loop().now();
+  Instant due = next_report_;
+  if (now >= due && next_report_.compare_exchange_strong(due, now + seconds(1))) {
+    engine_->report({Code::Unknown, fmt::format("the handler of {} threw an exception: {}", request.method, *thrown),
+                     Error::Kind::Handler});
+  }
+  return fail(Code::Unknown, "the handler threw an exception: " + *thrown);
 }
 
 Task MessengerService::answer(uint64_t id, messaging::Outcome outcome) {

@@ -1,6 +1,7 @@
 // MessengerService: the port of a member, from start() until its last call is answered, and the handlers behind it.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -55,6 +56,8 @@ class MessengerService {
 
   // The address for others.
   const std::string& address() const { return address_; }
+  // For messaging::Member::credentials.
+  const std::string& published_credentials() const { return published_credentials_; }
   // Accepts calls from now on. From any thread.
   void open();
   // Closes the port inside this call, and calls `done` on any thread when all calls are answered. A second call has no
@@ -67,6 +70,8 @@ class MessengerService {
   Result<> listen(const MessengerOptions& options, std::shared_ptr<os::TlsCredentials> credentials);
   Task on_call(const messaging::Server::Incoming& call);
   void run(uint64_t id, size_t method, const Request& request);
+  // Runs user code. Returns an error, and reports it, if the code throws.
+  Result<> run_handler(const Request& request, Function<void()> action);
   Task answer(uint64_t id, messaging::Outcome outcome);
 
   const std::shared_ptr<Engine> engine_;
@@ -76,6 +81,8 @@ class MessengerService {
   messaging::Server server_;
   std::unique_ptr<env::Listener> listener_;  // null after stop()
   std::string address_;
+  std::string published_credentials_;
+  std::atomic<Instant> next_report_{};  // of an exception
 };
 
 }  // namespace witan::library
