@@ -161,8 +161,12 @@ void Attempts::finish(RunId id, Outcome outcome) {
   context_.reconcile.schedule();
   if (attempt.phase == Attempt::Phase::Deferred) return end_deferred(id);
   // The phase stays. advance() forgets the attempt if its claim has ended already.
-  if (attempt.phase != Attempt::Phase::Claimed) return advance(id, attempt.phase);
+  if (attempt.phase > Attempt::Phase::Lost) return advance(id, attempt.phase);
   const Record& record = attempt.claim.record;
+  // The clock decides, because the handler can notice the deadline before the session's timer runs.
+  const bool is_lost = !context_.session.holds(attempt.claim.place.lease);
+  const bool is_late = loop_.now() - attempt.started > record.policy.timeout;
+  if (is_lost && (!outcome.ignores_loss || is_late)) return advance(id, Attempt::Phase::Ended);
   const WallTime now = loop_.wall();
   if (outcome.kind == Outcome::Kind::Done && outcome.text.size() > kMaxData) {
     outcome = {Outcome::Kind::Hopeless,
@@ -170,7 +174,6 @@ void Attempts::finish(RunId id, Outcome outcome) {
   }
   switch (outcome.kind) {
     case Outcome::Kind::Done:
-      if (!outcome.warning.empty()) attempt.claim.record.error = outcome.warning.substr(0, kMaxError);
       return commit(
           id, std::make_shared<const Write>(completion(context_.keys, attempt.claim, std::move(outcome.text), now)));
     case Outcome::Kind::Hopeless: return end_with(id, failed(record, outcome.text, now));
@@ -281,7 +284,29 @@ void Attempts::advance(RunId id, Attempt::Phase phase) {
 
 // ---- All attempts at once -----------------------------------------------------------------------
 
+// Test: TaskQueueTest.ResultOfAnOutageIsStoredAfterwards
 void Attempts::lose_all() {
+  std::vector<RunId> claims;
+  for (const auto& [key, id] : by_key_) claims.push_back(id);
+  for (const RunId id : claims) {
+    const Attempt& attempt = attempts_.at(id);
+    if (attempt.phase == Attempt::Phase::Deferred)
+      advance(id, Attempt::Phase::Ended);
+    else if (attempt.running)
+      advance(id, Attempt::Phase::Lost);
+    else
+      release(id);
+  }
+}
+
+bool Attempts::has_outcomes_for(LeaseId lease, bool with_handlers) const {
+  return std::ranges::any_of(by_key_, [&](const auto& claim) {
+    const Attempt& attempt = attempts_.at(claim.second);
+    return attempt.claim.place.lease == lease && (with_handlers || attempt.phase != Attempt::Phase::Lost);
+  });
+}
+
+void Attempts::drop_all() {
   while (!by_key_.empty()) advance(by_key_.begin()->second, Attempt::Phase::Ended);
 }
 
@@ -310,7 +335,9 @@ void Attempts::interrupt() {
 
 void Attempts::abandon() {
   for (const auto& [id, attempt] : attempts_) {
-    if (attempt.running) attempt.phase == Attempt::Phase::Deferred ? end_deferred(id) : release(id);
+    if (!attempt.running) continue;
+    if (attempt.phase == Attempt::Phase::Lost) advance(id, Attempt::Phase::Ended);
+    attempt.phase == Attempt::Phase::Deferred ? end_deferred(id) : release(id);
   }
 }
 

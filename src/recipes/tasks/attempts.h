@@ -38,7 +38,7 @@ struct Outcome {
   std::string text{};                   // the result or the error
   std::optional<milliseconds> pause{};  // after Failed, in place of the backoff
   bool may_precede_stop = false;        // after Failed: the cause can be a signal that will also stop the worker
-  std::string warning{};                // after Done: is stored as the error of the task
+  bool ignores_loss = true;             // false: a loss of the lease may have made the handler return early
 };
 
 class Attempts {
@@ -71,8 +71,13 @@ class Attempts {
   void release(RunId id);
   void await_return(RunId id);
 
-  // Ends all claims without a write, because their lease has ended.
+  // The lease is lost, but the cluster may still have the assignments. So the outcomes of the running handlers are
+  // still written, and the other tasks are given back.
   void lose_all();
+  // Ends all claims without a write.
+  void drop_all();
+  // Whether an outcome for an assignment of `lease` has no response yet, or, with `with_handlers`, may still follow.
+  bool has_outcomes_for(LeaseId lease, bool with_handlers) const;
   // Takes the assignments of running handlers off the lease, so that the end of the lease does not count as a crash.
   void detach();
   // From now on, proceed() gives tasks back in place of starting them.
@@ -101,9 +106,10 @@ class Attempts {
     bool stuck = false;
     bool is_reported = false;  // as hanging
     bool is_awaited = false;   // see await_return()
+    // Lost: the handler runs, and was told of the loss of the lease.
     // Deferred: the attempt has failed with `error`, but the write waits: for a stop that may follow (finish()), or for
     // the return of a handler that has timed out (time_out()). Ending: a write has no answer.
-    enum class Phase : uint8_t { Claimed, Deferred, Ending, Ended } phase = Phase::Claimed;
+    enum class Phase : uint8_t { Claimed, Lost, Deferred, Ending, Ended } phase = Phase::Claimed;
     std::string error{};
     Instant started{};
     env::TimerId timer = 0;

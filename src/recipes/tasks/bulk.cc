@@ -12,7 +12,9 @@ constexpr size_t kTasksOfPortion = 128;
 constexpr size_t kBytesOfPortion = 2 * kMaxData;
 
 // Whether an error of Producer::submit() says nothing about later submissions.
-bool concerns_one_task(const Error& error) { return error.code == Code::Invalid || error.code == Code::NotFound; }
+bool concerns_one_task(const Error& error) {
+  return error.code == Code::Exists || error.code == Code::Invalid || error.code == Code::NotFound;
+}
 
 // The state of one call. The callbacks of the portion in flight share the state.
 struct Bulk {

@@ -44,6 +44,7 @@ class Keys {
  public:
   explicit Keys(std::string_view queue) : queue_(queue) {}
 
+  const std::string& name() const { return queue_; }
   // The prefix of the next four kinds of keys, which the leader follows.
   std::string state() const { return join(paths::kState, {}); }
   std::string assignments(std::string_view worker) const { return join(paths::kAssigned, worker); }

@@ -104,9 +104,7 @@ void Leader::on_written(const Subject& subject, const Result<Written>& written) 
   if (!written && written.error().code == Code::NotFound) planner_->close_worker_of(subject);
   if (!written && written.error().code == Code::Refused) {
     options_.on_error(
-        {Code::Refused,
-         "the leading worker must be able to write the keys of the queue, and all keys of the workers' leases: " +
-             written.error().message});
+        {Code::Refused, "the leading worker must be able to write the keys of the queue: " + written.error().message});
   }
   if (!written && is_full_quota(written.error())) api_.troubles().on_refusal(with_quota_advice(written.error()));
   // Only the schedule pauses, so that the queue is worked off at full speed.

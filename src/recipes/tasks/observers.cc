@@ -25,10 +25,11 @@ void EndObserver::read() {
 }
 
 void EndObserver::on_read(Result<Stored> task) {
-  if (!task && api_.resumption().waits(task.error(), client::Life::Running)) {
+  if (!task && api_.resumption().waits(task.error(), life_)) {
     return timer_.start(api_.pause(backoff_), [this] { read(); });
   }
   if (!task || has_ended(task->record.state)) return done_(std::move(task));
+  life_ = client::Life::Running;
   client::Watch::Handlers handlers;
   handlers.on_batch = [this](const client::WatchBatch& batch) {
     if (!batch.events.empty()) read();

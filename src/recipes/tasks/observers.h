@@ -36,6 +36,7 @@ class EndObserver {
   const std::string id_;
   client::Api::Done<Stored> done_;
   std::unique_ptr<client::Watch> watch_;  // null during a read
+  client::Life life_ = client::Life::Starting;
   client::Backoff backoff_;
   env::Timer timer_;
   Guard guard_;

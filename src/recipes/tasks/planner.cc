@@ -353,6 +353,7 @@ Step Planner::assignment(Nodes::iterator task, const std::string& worker) {
   record.state = State::Running;
   record.worker = worker;
   record.worker_name = target.record->name;
+  record.started = now_.wall;
   ++record.attempts;
   // A task that may have crashed its worker keeps `lost_on`, and so runs alone.
   if (!workers_.has_crashed(record.lost_on)) record.lost_on.clear();

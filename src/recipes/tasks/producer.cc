@@ -93,6 +93,19 @@ Error Producer::missing_dependency(const std::string& key) const {
                                       keys_.parse(key).id)};
 }
 
+// The same id with other data is another task, which must not be dropped in silence.
+void Producer::compare_with_stored(const std::string& id, size_t data_hash, Done<bool> done) {
+  read_task(api_, keys_, id, timeout_, [id, data_hash, done = std::move(done)](const Result<Stored>& stored) mutable {
+    if (!stored && stored.error().code == Code::NotFound) {
+      return done(
+          fail(Code::Unavailable, fmt::format("the task {} was deleted during this submission: repeat it", id)));
+    }
+    if (!stored) return done(stored.error());
+    if (std::hash<std::string>()(stored->data) == data_hash) return done(true);
+    done(fail(Code::Exists, fmt::format("the queue has a task {} with other data: choose another id", id)));
+  });
+}
+
 void Producer::submit(Submission task, Done<bool> done) {
   if (Result<> valid = check(task); !valid) return done(std::move(valid).error());
   std::ranges::sort(task.policy.tags);
@@ -102,19 +115,21 @@ void Producer::submit(Submission task, Done<bool> done) {
                       .data_size = task.data.size(),
                       .not_before = task.delay > milliseconds(0) ? api_.loop().wall() + task.delay : WallTime(),
                       .delay = task.delay};
+  const size_t data_hash = std::hash<std::string>()(task.data);
   Write write;
   write.require(keys_.task(task.id), Condition::Kind::ModifiedAt, 0).put(keys_.task(task.id), encode(record));
   if (!task.data.empty()) write.put(keys_.data(task.id), std::move(task.data));
   require_dependencies(write, record.after);
-  intake_.add(std::move(task.id), std::move(write),
-              [this, after = record.after, done = std::move(done)](Result<Written> written) mutable {
-                if (!written) return done(with_quota_advice(std::move(written).error()));
-                // Condition 0 is that the task is absent, and condition i + 1 that after[i] exists.
-                const bool existed = written->refused_by == 0U;
-                if (!written->refused_by || existed) return done(existed);
-                if (written->repeated) return done(lost_answer());
-                done(missing_dependency(keys_.task(after[*written->refused_by - 1])));
-              });
+  intake_.add(
+      task.id, std::move(write),
+      [this, id = task.id, data_hash, after = record.after, done = std::move(done)](Result<Written> written) mutable {
+        if (!written) return done(with_quota_advice(std::move(written).error()));
+        // Condition 0 is that the task is absent, and condition i + 1 that after[i] exists.
+        if (!written->refused_by) return done(false);
+        if (written->refused_by == 0U) return compare_with_stored(id, data_hash, std::move(done));
+        if (written->repeated) return done(lost_answer());
+        done(missing_dependency(keys_.task(after[*written->refused_by - 1])));
+      });
 }
 
 void Producer::cancel(const std::string& id, Done<void> done) {
@@ -145,7 +160,8 @@ void Producer::retry(const std::string& id, Done<void> done) {
     record.state = State::Waiting;
     ++record.generation;
     record.attempts = 0;
-    record.not_before = record.ended = {};
+    record.not_before = record.started = record.ended = {};
+    record.failures.clear();
     record.delay = {};
     record.error.clear();
     Write write;

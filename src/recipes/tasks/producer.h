@@ -94,6 +94,8 @@ class Producer {
   // Requires that each task of `after` exists, and writes its *pin*: a key whose new revision keeps the queue's leader
   // from deleting the task before the leader has seen the new dependant.
   void require_dependencies(Write& write, const std::vector<std::string>& after) const;
+  // Passes true if the stored task has data with this hash.
+  void compare_with_stored(const std::string& id, size_t data_hash, Done<bool> done);
   Error missing_dependency(const std::string& key) const;
 
   client::Api& api_;

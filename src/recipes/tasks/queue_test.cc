@@ -18,11 +18,12 @@ namespace witan::tasks::queue_test {
 TEST_F(TaskQueueTest, SecondSubmissionChangesNothing) {
   EXPECT_EQ(submit({"a", "first"}), false);
   const Revision revision = etcd_.revision();
-  EXPECT_EQ(submit({"a", "second"}), true);
+  EXPECT_EQ(submit({"a", "first"}), true);
+  EXPECT_EQ(submit({"a", "other"}).error().code, Code::Exists);
   EXPECT_EQ(etcd_.revision(), revision);
   TestWorker& worker = add_quick_worker();
   ASSERT_TRUE(reaches("a", Done));
-  EXPECT_EQ(submit({"a", "third"}), true);
+  EXPECT_EQ(submit({"a", "first"}), true);
   run();
   EXPECT_EQ(worker.started, Ids{"a"});
   EXPECT_EQ(worker.data, "first");
@@ -285,11 +286,9 @@ TEST_F(TaskQueueTest, DoneDependencyStaysForTheRetryOfAFailedDependant) {
   EXPECT_FALSE(exists("a"));
 }
 
-TEST_F(TaskQueueTest, LeaderThatMayNotWriteEndsWithTheError) {
-  TestWorker& worker = add_worker();
-  submit({.id = "a", .delay = seconds(1)});
-  run();
+TEST_F(TaskQueueTest, WorkerThatMayNotWriteAtItsStartEndsWithTheError) {
   etcd_.set_writes(client::FakeEtcd::Writes::Denied);
+  TestWorker& worker = add_worker();
   ASSERT_TRUE(loop_.run_until([&] { return worker.end.has_value(); }));
   EXPECT_EQ(worker.end->error().code, Code::Refused);
 }

@@ -71,6 +71,26 @@ Result<Policy> read_policy(const wire::Json& root) {
   return policy;
 }
 
+void write_failures(wire::JsonWriter& out, const std::vector<FailedAttempt>& failures) {
+  out.key("failures").open('[');
+  for (const FailedAttempt& one : failures) {
+    out.open('{').field("worker_name", one.worker_name).optional("started_ms", one.started.ms);
+    out.field("ended_ms", one.ended.ms).field("error", one.error).close('}');
+  }
+  out.close(']');
+}
+
+std::vector<FailedAttempt> read_failures(const wire::Json& list) {
+  std::vector<FailedAttempt> failures;
+  for (const wire::Json& one : list.items()) {
+    failures.push_back({.worker_name = one["worker_name"].text(),
+                        .started = {read_ms(one["started_ms"])},
+                        .ended = {read_ms(one["ended_ms"])},
+                        .error = one["error"].text()});
+  }
+  return failures;
+}
+
 Result<> check_format(const wire::JsonDocument& document, uint32_t highest = kFormat) {
   const auto format = document.root()["format"].number<uint32_t>();
   TRY(document.check());
@@ -172,6 +192,8 @@ std::string encode(const Record& record) {
   out.optional("delay_ms", record.delay.count()).optional("lost_on", record.lost_on);
   if (record.pause) out.field("pause_ms", record.pause->count());
   if (record.exclusive) out.field("exclusive", true);
+  out.optional("started_ms", record.started.ms);
+  if (!record.failures.empty()) write_failures(out, record.failures);
   return out.close('}').take();
 }
 
@@ -197,7 +219,9 @@ Result<Record> decode_record(std::string_view bytes) {
                 .error = root["error"].text(),
                 .delay = milliseconds(read_ms(root["delay_ms"])),
                 .lost_on = root["lost_on"].text(),
-                .exclusive = root["exclusive"].flag()};
+                .exclusive = root["exclusive"].flag(),
+                .started = {read_ms(root["started_ms"])},
+                .failures = read_failures(root["failures"])};
   if (const wire::Json pause = root["pause_ms"]) record.pause = milliseconds(read_ms(pause));
   TRY(document.check());
   TRY(check(record));
@@ -300,6 +324,9 @@ Record failed(Record record, std::string_view error, WallTime now) {
 
 Record attempt_failed(Record record, std::string_view error, WallTime now, std::optional<milliseconds> pause) {
   if (record.attempts >= record.policy.max_attempts) return failed(std::move(record), error, now);
+  if (record.failures.size() >= kMaxFailures) record.failures.erase(record.failures.begin());
+  record.failures.push_back(
+      {record.worker_name, record.started, now, std::string(error.substr(0, kMaxErrorOfFailure))});
   record.pause = pause;
   record.not_before = now + backoff_of(record);
   record.lost_on.clear();

@@ -25,6 +25,8 @@ inline constexpr size_t kMaxTags = 32;
 inline constexpr size_t kMaxWorkerTags = 1024;                // a worker of Python has a tag for each function
 inline constexpr size_t kMaxError = 1200;                     // bytes; a longer text is cut
 inline constexpr size_t kMaxScheduleData = size_t{64} << 10;  // less than kMaxData, because the leader holds the data
+inline constexpr size_t kMaxFailures = 20;                    // in a record, because the leader holds all records
+inline constexpr size_t kMaxErrorOfFailure = 200;
 inline constexpr int64_t kMaxAttempts = 1'000'000;
 inline constexpr int64_t kMaxCapacity = 1024;
 
@@ -49,6 +51,15 @@ struct Policy {
   friend bool operator==(const Policy&, const Policy&) = default;
 };
 
+struct FailedAttempt {
+  std::string worker_name{};
+  WallTime started{};  // 0: unknown
+  WallTime ended{};
+  std::string error{};
+
+  friend bool operator==(const FailedAttempt&, const FailedAttempt&) = default;
+};
+
 struct Record {
   State state = State::Waiting;
   Policy policy{};
@@ -68,6 +79,8 @@ struct Record {
   std::string lost_on{};
   std::optional<milliseconds> pause{};  // the last failed attempt has asked for this pause in place of the backoff
   bool exclusive = false;  // a tick with Overlap::Skip: a timeout ends the attempt only when the handler returns
+  WallTime started{};      // the assignment of the last attempt; 0: unknown
+  std::vector<FailedAttempt> failures{};  // the last attempts of this generation that a further attempt has to follow
 
   friend bool operator==(const Record&, const Record&) = default;
 };

@@ -34,8 +34,8 @@ Worker::Worker(client::Session& session, Keys keys, const WorkerOptions& options
                .on_error = [this](const Error& error) { on_error(error); },
                .reconcile = env::OncePerTurn(session.api().loop(), [this] { reconcile(); }),
                .batcher = Batcher(session.api())},
-      listener_(session.listen({.on_lost = [this](LeaseId) { on_lease_lost(); },
-                                .on_granted = {},
+      listener_(session.listen({.on_lost = [this](LeaseId lease) { on_lease_lost(lease); },
+                                .on_granted = [this](LeaseId) { context_.reconcile.schedule(); },
                                 .on_renewed = [this](LeaseId) { context_.reconcile.schedule(); }})),
       on_end_(std::move(handlers.on_end)), on_abandon_(std::move(handlers.on_abandon)),
       registration_(context_, {.readiness = [this] { return readiness(); },
@@ -57,6 +57,7 @@ Worker::Worker(client::Session& session, Keys keys, const WorkerOptions& options
 Worker::~Worker() {
   context_.session.unlisten(listener_);
   registration_.leave(nullptr);
+  for (const LeaseId lease : lost_leases_) context_.session.resume_revocation(lease);
 }
 
 // ---- The work -----------------------------------------------------------------------------------
@@ -70,13 +71,34 @@ void Worker::await_first_lease() {
   }));
 }
 
-// The leader assigns the tasks of an expired registration again, so all claims end. The worker registers with a new
-// lease, unless it stops.
-void Worker::on_lease_lost() {
-  attempts_.lose_all();
+// The worker cannot tell an outage of the cluster from its own partition, so it asks all handlers to stop. After an
+// outage, the assignments still exist until the lease is revoked. The worker registers with a new lease, unless it
+// stops.
+void Worker::on_lease_lost(LeaseId lease) {
+  if (context_.session.closed()) {
+    attempts_.drop_all();
+  } else {
+    context_.session.api().troubles().report(
+        {Code::Unavailable, fmt::format("the worker of {} has lost its lease, so it stops its running tasks and joins "
+                                        "again",
+                                        context_.keys.name())});
+    attempts_.lose_all();
+    context_.session.postpone_revocation(lease);
+    lost_leases_.push_back(lease);
+  }
   context_.reconcile.schedule();
   if (is_stopping()) reach(Stage::Swept);
   registration_.on_lease_lost();
+}
+
+// The old registration may be the leader's, and then blocks the whole queue. So running handlers count only until the
+// cluster has returned, which the new lease shows.
+void Worker::release_lost_leases() {
+  std::erase_if(lost_leases_, [this](LeaseId lease) {
+    if (attempts_.has_outcomes_for(lease, context_.session.lease() == 0)) return false;
+    context_.session.resume_revocation(lease);
+    return true;
+  });
 }
 
 void Worker::on_error(const Error& error) {
@@ -94,6 +116,7 @@ void Worker::reconcile() {
     attempts_.detach();
     registration_.enter_again();
   }
+  release_lost_leases();
   registration_.check_place();
   registration_.publish();
   attempts_.proceed();

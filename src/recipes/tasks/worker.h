@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "client/connection/session.h"
 #include "foundation/base/function.h"
@@ -28,7 +29,7 @@ class Worker {
     // Starts the handler, which must end with finish(). No more handlers run than the capacity and the spares allow.
     Function<void(RunId, const Claim&, std::string data)> on_run;
     Function<void(RunId)> on_interrupt;  // the worker stops; the handler can still complete the task
-    Function<void(RunId)> on_lost;       // the claim has ended or timed out while the handler runs
+    Function<void(RunId)> on_lost;       // the claim has ended, timed out or lost its lease while the handler runs
     // The last callback, after stop() or after an error (client::Resumption). Only abandoned handlers still run.
     Function<void(Result<>)> on_end;
     AskRule rule = nullptr;
@@ -66,7 +67,9 @@ class Worker {
 
   // Ends a new worker whose session gets no lease because of a quota. The session itself would keep asking.
   void await_first_lease();
-  void on_lease_lost();
+  void on_lease_lost(LeaseId lease);
+  // Lets the session revoke the lost leases whose assignments the worker no longer needs.
+  void release_lost_leases();
   void on_error(const Error& error);
   void reconcile();
   Readiness readiness() const;
@@ -93,7 +96,8 @@ class Worker {
   Registration registration_;
   Attempts attempts_;
 
-  bool drains_ = false;  // takes no tasks, so that only hanging handlers remain
+  std::vector<LeaseId> lost_leases_;  // whose revocation the worker has postponed
+  bool drains_ = false;               // takes no tasks, so that only hanging handlers remain
   bool has_abandoned_ = false;
   env::Timer review_timer_;
 

@@ -149,7 +149,26 @@ TEST_F(TaskQueueTest, BacklogOfFailuresDoesNotWaitForAStopEachTime) {
   EXPECT_EQ(record("99").state, Failed);
 }
 
-// ---- keep_trying()
+// ---- Setbacks of the cluster
+
+// The cluster keeps the lease while the worker's own deadline passes, as in an outage of all members.
+TEST_F(TaskQueueTest, ResultOfAnOutageIsStoredAfterwards) {
+  TestWorker& worker = add_worker(2);
+  for (const char* id : {"complete", "stopped"}) submit({id, "", {.max_attempts = 1}});
+  run();
+  const LeaseId lease = worker.session.lease();
+  worker.process.network.freeze(true);
+  run(seconds(15));
+  EXPECT_EQ(worker.lost, 2);
+  worker.finish("complete", {.text = "result"});
+  worker.finish("stopped", {.text = "half", .ignores_loss = false});
+  worker.process.network.freeze(false);
+  run(seconds(3));
+  EXPECT_EQ(record("complete").state, Done);
+  EXPECT_NE(record("stopped").state, Done);
+  EXPECT_EQ(etcd_.find(kKeys.worker(fmt::format("{:016x}/{:x}", 2, lease))), nullptr);
+  EXPECT_EQ(worker.started.size(), 2U);
+}
 
 TEST_F(TaskQueueTest, WorkerThatKeepsTryingStartsAndContinuesWithoutQuotaOrRights) {
   for (const Writes refusal : {Writes::NoSpace, Writes::Denied}) {
@@ -187,7 +206,6 @@ TEST_F(TaskQueueTest, LeaderThatIsRefusedForLongLetsAnotherWorkerLead) {
   TestWorker& first = add_quick_worker();
   run();
   TestWorker& second = add_quick_worker();
-  for (TestWorker& worker : workers_) worker.process.api.resumption().keep_trying();
   submit({.id = "a", .delay = seconds(1)});
   run();
   etcd_.set_writes(Writes::Denied);

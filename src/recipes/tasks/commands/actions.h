@@ -30,7 +30,6 @@ int cancel_all_tasks(const TaskQueue& queue, const ClientCommand& command);
 // ---- Parts that the subcommands share
 
 inline constexpr Duration kTaskProgressInterval = seconds(1);
-inline constexpr std::string_view kTaskWarning = "warning: ";  // begins the error of a task that is done nevertheless
 
 inline bool is_unfinished(const TaskInfo& task) {
   return task.state == TaskState::Waiting || task.state == TaskState::Running;

@@ -22,7 +22,9 @@ namespace {
 int retry_failed_tasks(const TaskQueue& queue, const ClientCommand& command) {
   const Result<TaskListing> listing = queue.list();
   if (!listing) return fail_reading(command, "list the tasks", listing.error());
-  note_missing_queue(queue, listing);
+  if (const Result<> exists = check_queue_exists(queue, listing); !exists) {
+    return fail_reading_named(command, "retry the failed tasks", exists.error());
+  }
   int exit_code = kDone;
   // The oldest task comes first, so each task follows its dependencies.
   for (const TaskInfo& task : listing->tasks) {

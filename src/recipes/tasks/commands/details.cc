@@ -1,7 +1,9 @@
 // `witan task show`.
+#include <algorithm>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include <absl/strings/str_join.h>
 #include <fmt/format.h>
@@ -37,10 +39,41 @@ TaskTimes times_of_task(const tasks::Record& record) {
   return times;
 }
 
+// A time is empty if it is unknown, or still to come.
+struct ShownAttempt {
+  size_t number = 0;
+  std::string worker;
+  std::string started;
+  std::string ended;
+  std::string error;
+};
+
+std::vector<ShownAttempt> attempts_of_task(const tasks::Record& record) {
+  const auto text_of = [](WallTime time) { return time.ms == 0 ? "" : wire::time_text(time); };
+  std::vector<ShownAttempt> attempts;
+  for (const tasks::FailedAttempt& one : record.failures) {
+    attempts.push_back({0, one.worker_name, text_of(one.started), text_of(one.ended), one.error});
+  }
+  // The record itself describes an attempt that runs, or that has ended the task.
+  const bool is_listed = !record.failures.empty() && record.failures.back().started == record.started;
+  if (record.attempts > 0 && record.state != tasks::State::Waiting && !is_listed) {
+    attempts.push_back({0, record.worker_name, text_of(record.started), times_of_task(record).ended,
+                        record.state == tasks::State::Failed ? record.error : ""});
+  }
+  size_t number = std::max<size_t>(record.attempts, attempts.size()) - attempts.size();
+  for (ShownAttempt& one : attempts) one.number = ++number;
+  return attempts;
+}
+
 std::string task_details_json(const std::string& id, const tasks::Stored& task) {
   const TaskTimes times = times_of_task(task.record);
   wire::JsonObject out = task_json(library::task_info(id, task.record));
   out.optional("ended", times.ended).optional("kept_until", times.kept_until);
+  out.list("history", attempts_of_task(task.record), [](const ShownAttempt& one) {
+    wire::JsonObject item;
+    item.field("attempt", one.number).field("worker", one.worker).optional("started", one.started);
+    return item.optional("ended", one.ended).optional("error", one.error).text();
+  });
   return out.bytes("data", task.data).bytes("result", task.result).line();
 }
 
@@ -62,6 +95,11 @@ std::string task_details_text(const std::string& id, const tasks::Stored& task) 
   add("not before", times.not_before);
   add("ended", times.ended);
   add("kept until", times.kept_until);
+  for (const ShownAttempt& one : attempts_of_task(record)) {
+    add(fmt::format("attempt {}", one.number),
+        fmt::format("{} to {} on {}{}{}", one.started.empty() ? "?" : one.started,
+                    one.ended.empty() ? "now" : one.ended, one.worker, one.error.empty() ? "" : ": ", one.error));
+  }
   add("last error", record.error);
   add("data", task.data);
   add("result", task.result);

@@ -15,19 +15,19 @@ namespace witan::cli {
 namespace {
 
 std::string task_schedule_line(const ClientCommand& command, const TaskScheduleInfo& info) {
-  const auto& [schedule, options, error] = info;
+  const auto& [schedule, error] = info;
   const std::string kind = schedule.cron.empty() ? "every" : "cron";
   std::string when = schedule.cron.empty() ? wire::duration_text(schedule.every) : schedule.cron;
   if (command.json) {
     wire::JsonObject out;
     out.bytes("name", schedule.name).bytes(kind, when).bytes("data", schedule.task.data);
-    if (!options.time_zone.empty()) out.bytes("time_zone", options.time_zone);
-    if (options.overlap == TaskOverlap::Skip) out.bytes("overlap", "skip");
+    if (!schedule.time_zone.empty()) out.bytes("time_zone", schedule.time_zone);
+    if (schedule.overlap == TaskOverlap::Skip) out.bytes("overlap", "skip");
     if (!error.empty()) out.bytes("error", error);
     return out.line();
   }
-  if (!options.time_zone.empty()) when += " in " + options.time_zone;
-  if (options.overlap == TaskOverlap::Skip) when += ", overlap skip";
+  if (!schedule.time_zone.empty()) when += " in " + schedule.time_zone;
+  if (schedule.overlap == TaskOverlap::Skip) when += ", overlap skip";
   return fmt::format("{}\t{} {}\t{}\n", one_line_of(schedule.name), kind, one_line_of(when),
                      one_line_of(schedule.task.data));
 }
@@ -52,9 +52,10 @@ Result<> set_task_schedule(const TaskQueue& queue, const Arguments& arguments, T
   TaskSchedule schedule{.name = arguments.text("NAME"),
                         .every = arguments.duration("--every", {}),
                         .cron = arguments.text("--cron"),
-                        .task = std::move(task)};
-  const TaskOverlap overlap = arguments.text("--overlap") == "skip" ? TaskOverlap::Skip : TaskOverlap::Allow;
-  TRY(queue.set_schedule(std::move(schedule), {.time_zone = arguments.text("--time-zone"), .overlap = overlap}));
+                        .task = std::move(task),
+                        .time_zone = arguments.text("--time-zone"),
+                        .overlap = arguments.text("--overlap") == "skip" ? TaskOverlap::Skip : TaskOverlap::Allow};
+  TRY(queue.schedule(std::move(schedule)));
   // The schedule is stored, so a failure of this read is no failure of the command.
   const Result<std::vector<TaskScheduleInfo>> schedules = queue.schedules();
   if (schedules) warn_of_stalled_schedules(*schedules);

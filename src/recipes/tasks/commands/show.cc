@@ -69,10 +69,7 @@ int wait_for_one_task(const Client& client, const TaskQueue& queue, const Client
   const bool needs_newline = ::isatty(STDOUT_FILENO) == 1 && !task->result.empty() && !task->result.ends_with('\n');
   const int printed = print_now(command.json ? task_json(*task).bytes("result", task->result).line()
                                              : task->result + (needs_newline ? "\n" : ""));
-  if (task->state == TaskState::Done) {
-    if (task->error.starts_with(kTaskWarning)) print_error("witan: " + task->error);
-    return printed;
-  }
+  if (task->state == TaskState::Done) return printed;
   print_error(task->state == TaskState::Failed ? fmt::format("witan: the task {} has failed: {}", id, task->error)
                                                : fmt::format("witan: the task {} was cancelled", id));
   return kError;

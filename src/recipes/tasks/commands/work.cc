@@ -26,7 +26,6 @@
 #include "recipes/tasks/commands/actions.h"
 #include "recipes/tasks/library/queue_state.h"
 #include "recipes/tasks/records.h"
-#include "witan/session.h"
 
 namespace witan::cli {
 namespace {
@@ -40,12 +39,6 @@ constexpr Duration kSignalSpread = seconds(2);
 // A wrapper, such as sudo, passes on a signal that the supervisor has also sent to the worker. SignalQueue drops only
 // the repetitions of one sender.
 constexpr Duration kSignalEcho = seconds(1);
-// For the processes that a successful program leaves, such as those of `>(...)`. The wait ends early enough before the
-// task's timeout, so that it never turns a success into a failure.
-constexpr Duration kLeftoverTime = seconds(5);
-constexpr Duration kRoomBeforeTimeout = seconds(1);
-constexpr std::string_view kLeftoversKilled =
-    "processes that the command has left were killed, so its work may be incomplete; end the script with `wait`";
 
 // The exit codes of --no-retry-on. Error: Invalid.
 Result<std::set<int>> final_exit_codes(const Arguments& arguments) {
@@ -68,15 +61,14 @@ Result<std::set<int>> final_exit_codes(const Arguments& arguments) {
 // Runs the program for each task, on several threads at once.
 class TaskProgram {
  public:
-  TaskProgram(const Session& session, const ClientCommand& command, const Arguments& arguments,
-              std::set<int> final_codes)
-      : session_(session), json_(command.json), words_(arguments.program), final_codes_(std::move(final_codes)) {}
+  TaskProgram(const ClientCommand& command, const Arguments& arguments, std::set<int> final_codes)
+      : json_(command.json), words_(arguments.program), final_codes_(std::move(final_codes)) {}
 
   Result<std::string> run(TaskAttempt& task) {
     const std::stop_callback on_hurry(hurry.get_token(), [&task] { task.release(); });
     // The retry must not start while the program ignores the SIGTERM of a timeout.
     library::retry_only_after_return(task);
-    // The limit is that of the session, so that the program of a cancelled task gets its notice.
+    // The limit is that of the lease, so that the program of a cancelled task gets its notice.
     Result<os::JobResult> job =
         os::run_job({.words = words_,
                      .variables = {"WITAN_TASK_ID=" + task.id(), fmt::format("WITAN_TASK_ATTEMPT={}", task.attempt()),
@@ -84,17 +76,15 @@ class TaskProgram {
                      .input = task.data(),
                      .max_output = tasks::kMaxData,
                      .stop = task.stop_token(),
-                     .remaining = [this] { return session_.remaining(); },
+                     .remaining = [&task] { return library::lease_time_of(task); },
                      // The processes of a failed attempt would run beside the next attempt.
                      .survivors = os::Survivors::DaemonsAfterSuccess,
-                     .linger = kLeftoverTime,
-                     .linger_end = library::timeout_of(task) - kRoomBeforeTimeout});
+                     .awaits_group = true});
     if (!job && job.error().code != Code::Exhausted) return give_up(task, job.error());
-    const std::string_view warning = job && job->killed_leftovers ? kLeftoversKilled : "";
-    if (!warning.empty()) library::set_warning(task, fmt::format("{}{}", kTaskWarning, warning));
+    if (job && !job->stopped) task.keep_result();
     // Another attempt would write too much again.
     Result<std::string> outcome = job ? conclude(task, *std::move(job)) : fail_without_retry(job.error().message);
-    report(task, outcome ? "" : outcome.error().message, warning);
+    report(task, outcome ? "" : outcome.error().message);
     return outcome;
   }
 
@@ -131,16 +121,14 @@ class TaskProgram {
   }
 
   // Prints the line of an attempt. `error` is empty after a success.
-  void report(const TaskAttempt& task, const std::string& error, std::string_view warning) {
+  void report(const TaskAttempt& task, const std::string& error) {
     wire::JsonObject json;
     json.bytes("id", task.id()).field("attempt", task.attempt()).field("ok", error.empty());
     if (!error.empty()) json.bytes("error", error);
-    if (!warning.empty()) json.field("warning", warning);
     const std::string line = json_ ? json.line()
                                    : fmt::format("{}\t{}\t{}\n", one_line_of(task.id()), task.attempt(),
                                                  error.empty() ? "ok" : one_line_of(error));
     const std::lock_guard lock(output_);
-    if (!warning.empty() && !json_) print_error(fmt::format("witan: warning: {}: {}", one_line_of(task.id()), warning));
     if (print_now(line) == kDone) return;
     // print_now() is silent about a closed pipe, which is the normal end only of a command that lists.
     if (errno == EPIPE && exit_code == kDone) print_error("witan: standard output has no reader, so the worker stops");
@@ -148,7 +136,6 @@ class TaskProgram {
     stop.request_stop();
   }
 
-  const Session& session_;
   const bool json_;
   const std::vector<std::string>& words_;
   const std::set<int> final_codes_;  // fail a task without further attempts
@@ -167,16 +154,16 @@ int work_on_tasks(const Client& client, const ClientCommand& command, const Argu
   }
   if (const Result<> found = os::find_program(arguments.program[0]); !found) return fail_program(found.error());
   if (const Result<> found = check_start(client); !found) return fail_reading(command, task, found.error());
-  const Session session(client, arguments.duration("--ttl", seconds(10)));
+  const TaskQueue queue(client, name, arguments.duration("--ttl", seconds(10)));
   const WorkOptions options{.capacity = static_cast<int>(arguments.number("--capacity", 1)),
                             .tags = arguments.all("--tag"),
                             .name = arguments.text("--name"),
                             .grace = arguments.duration("--grace", {})};
-  TaskProgram program(session, command, arguments, *final_codes);
+  TaskProgram program(command, arguments, *final_codes);
   if (::isatty(STDERR_FILENO) == 1) print_error(fmt::format("Waiting for tasks of {}. Ctrl-C stops.", name));
 
   const auto handler = [&](TaskAttempt& attempt) { return program.run(attempt); };
-  const auto work = [&] { return TaskQueue(session, name).work(program.stop.get_token(), handler, options); };
+  const auto work = [&] { return queue.work(program.stop.get_token(), handler, options); };
   int last_signal = 0;
   Instant last_signal_at;
   const Result<> result = run_with_signals(signals, work, [&](int signal) {

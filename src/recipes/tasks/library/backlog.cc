@@ -1,5 +1,4 @@
 // The calls of TaskQueue for large backlogs: submission in bulk, the limit, and purging.
-#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -80,8 +79,7 @@ std::vector<Result<SubmittedTask>> TaskQueue::submit_all(std::vector<TaskSpec> t
   library::BulkCall bulk = library::submit_all_call(state_, std::move(tasks));
   return library::submitted_tasks(bulk.ids, state_->engine->wait(std::move(bulk.call)));
 }
-void TaskQueue::submit_all(std::vector<TaskSpec> tasks,
-                           std::function<void(std::vector<Result<SubmittedTask>>)> done) const {
+void TaskQueue::submit_all(std::vector<TaskSpec> tasks, Callable<void(std::vector<Result<SubmittedTask>>)> done) const {
   library::BulkCall bulk = library::submit_all_call(state_, std::move(tasks));
   auto convert = [ids = std::move(bulk.ids), done = std::move(done)](const Result<library::BulkResults>& results) {
     done(library::submitted_tasks(ids, results));

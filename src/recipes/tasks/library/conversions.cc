@@ -30,8 +30,10 @@ TaskSchedule task_schedule(std::string name, const tasks::ScheduleRecord& record
   const tasks::Timetable& timetable = record.timetable;
   return {.name = std::move(name),
           .every = timetable.interval(),
-          .cron = timetable.expression().empty() ? "" : timetable.text(),
-          .task = task_spec({.id = "", .data = record.data, .policy = record.policy})};
+          .cron = timetable.expression(),
+          .task = task_spec({.id = "", .data = record.data, .policy = record.policy}),
+          .time_zone = timetable.zone_name(),
+          .overlap = static_cast<TaskOverlap>(record.overlap)};
 }
 
 // Collects the keys of a queue in the order of the keys, in which assignments come before workers.
@@ -93,7 +95,7 @@ TaskSpec task_spec(tasks::Submission task) {
           .retention = task.policy.retention};
 }
 
-Result<tasks::ScheduleRecord> task_schedule_record(const TaskSchedule& schedule, const TaskScheduleOptions& options) {
+Result<tasks::ScheduleRecord> task_schedule_record(const TaskSchedule& schedule) {
   const TaskSpec& task = schedule.task;
   if ((schedule.every == Duration::zero()) == schedule.cron.empty()) {
     return fail(Code::Invalid, "a schedule needs either an interval or a cron expression");
@@ -103,24 +105,19 @@ Result<tasks::ScheduleRecord> task_schedule_record(const TaskSchedule& schedule,
   }
   std::string text = schedule.cron;
   if (text.empty()) text = fmt::format("{}{}ms", tasks::Timetable::kInterval, task_span(schedule.every).count());
-  if (!options.time_zone.empty()) {
-    TRY(tasks::check_zone_name(options.time_zone));
-    text = fmt::format("{}{} {}", tasks::Timetable::kZone, options.time_zone, text);
+  if (!schedule.time_zone.empty()) {
+    TRY(tasks::check_zone_name(schedule.time_zone));
+    text = fmt::format("{}{} {}", tasks::Timetable::kZone, schedule.time_zone, text);
   }
   tasks::Timetable timetable = TRY(tasks::Timetable::parse(text));
   return tasks::ScheduleRecord{.timetable = std::move(timetable),
                                .policy = task_policy(task),
                                .data = task.data,
-                               .overlap = static_cast<tasks::Overlap>(options.overlap)};
+                               .overlap = static_cast<tasks::Overlap>(schedule.overlap)};
 }
 
 TaskScheduleInfo task_schedule_info(std::string name, const tasks::ScheduleRecord& record) {
-  TaskScheduleInfo info{
-      .schedule = task_schedule(std::move(name), record),
-      .options = {.time_zone = record.timetable.zone_name(), .overlap = static_cast<TaskOverlap>(record.overlap)},
-      .error = record.error};
-  info.schedule.cron = record.timetable.expression();
-  return info;
+  return {.schedule = task_schedule(std::move(name), record), .error = record.error};
 }
 
 TaskInfo task_info(std::string id, tasks::Record record) {

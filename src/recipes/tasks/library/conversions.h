@@ -16,7 +16,7 @@ namespace witan::library {
 tasks::Submission task_submission(TaskSpec spec);
 TaskSpec task_spec(tasks::Submission task);
 // Errors: Invalid.
-Result<tasks::ScheduleRecord> task_schedule_record(const TaskSchedule& schedule, const TaskScheduleOptions& options);
+Result<tasks::ScheduleRecord> task_schedule_record(const TaskSchedule& schedule);
 TaskScheduleInfo task_schedule_info(std::string name, const tasks::ScheduleRecord& record);
 
 TaskInfo task_info(std::string id, tasks::Record record);

@@ -133,10 +133,12 @@ std::string_view task_state_name(TaskState state) { return tasks::state_name(sta
 
 TaskQueue::TaskQueue(const Session& session, const std::string& name)
     : state_(std::make_shared<library::TaskQueueState>(library::Access::state(session)->shared_engine(),
-                                                       library::Access::state(session), tasks::Keys(name))) {}
+                                                       library::Access::state(session), tasks::Keys(name),
+                                                       library::Access::state(session)->ttl())) {}
 
-TaskQueue::TaskQueue(const Client& client, const std::string& name)
-    : state_(std::make_shared<library::TaskQueueState>(library::Access::engine(client), nullptr, tasks::Keys(name))) {}
+TaskQueue::TaskQueue(const Client& client, const std::string& name, std::chrono::nanoseconds ttl)
+    : state_(std::make_shared<library::TaskQueueState>(library::Access::engine(client), nullptr, tasks::Keys(name),
+                                                       Wait(ttl).limit())) {}
 
 Result<SubmittedTask> TaskQueue::submit(TaskSpec task) const {
   return state_->engine->wait(library::submit_task_call(state_, std::move(task)));

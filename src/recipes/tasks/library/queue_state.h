@@ -1,7 +1,6 @@
 // TaskQueueState: the state that the handles of one TaskQueue share.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -14,39 +13,28 @@
 
 namespace witan::library {
 
-// The settings of TaskQueue::work() that are not in WorkOptions, whose layout is fixed. The functions may be null.
-struct WorkSettings {
-  std::shared_ptr<const std::function<void()>> on_start;
-  std::shared_ptr<const std::function<void(const Result<>&)>> on_hang;
-  int spare_threads = 0;
-  bool has_patient_stop = false;
-};
-
 class TaskQueueState {
  public:
   TaskQueueState(const std::shared_ptr<Engine>& the_engine, std::shared_ptr<SessionState> the_session,
-                 tasks::Keys the_keys)
+                 tasks::Keys the_keys, Duration the_ttl)
       : engine(the_engine), session(std::move(the_session)), keys(std::move(the_keys)),
-        producer(engine, [keys = keys, timeout = engine->timeout()](client::Api& api) {
-          return std::make_unique<tasks::Producer>(api, keys, timeout);
-        }) {}
+        producer(engine, [keys = keys, timeout = engine->timeout()](
+                             client::Api& api) { return std::make_unique<tasks::Producer>(api, keys, timeout); }),
+        ttl(the_ttl) {}
 
   const std::shared_ptr<Engine> engine;
   const std::shared_ptr<SessionState> session;  // null: the queue was made from a Client
   const tasks::Keys keys;
   OnLoop<tasks::Producer> producer;
-  WorkSettings work;  // set before the state is shared
+  const Duration ttl;  // of the leases of workers
 };
 
-// The time of boot_now() at which the attempt times out.
-Instant timeout_of(const TaskAttempt& attempt);
+// The time for which the lease of the attempt's worker is certainly valid, also after the end of the attempt.
+Duration lease_time_of(const TaskAttempt& attempt);
 
 // Keeps a task that times out assigned until its handler has returned. Called by a handler of work() that returns soon
 // after its stop.
 void retry_only_after_return(const TaskAttempt& attempt);
-
-// Stores `text` as the error of the task, if the handler then succeeds. Called on the thread of the handler.
-void set_warning(const TaskAttempt& attempt, std::string text);
 
 using SharedTaskQueue = std::shared_ptr<TaskQueueState>;
 

@@ -171,11 +171,11 @@ TEST_F(LibraryTaskTest, BulkSubmissionReportsEachTask) {
 }
 
 TEST_F(LibraryTaskTest, ListedScheduleKeepsItsZoneWhenItIsSetAgain) {
-  ASSERT_TRUE(queue.set_schedule({.name = "s", .cron = "@daily"}, {.time_zone = "Asia/Tokyo"}));
+  ASSERT_TRUE(queue.schedule({.name = "s", .cron = "@daily", .time_zone = "Asia/Tokyo"}));
   ASSERT_TRUE(queue.schedule(queue.list()->schedules.at(0)));
   const TaskScheduleInfo info = queue.schedules()->at(0);
   EXPECT_EQ(info.schedule.cron, "@daily");
-  EXPECT_EQ(info.options.time_zone, "Asia/Tokyo");
+  EXPECT_EQ(info.schedule.time_zone, "Asia/Tokyo");
 }
 
 TEST_F(LibraryTaskTest, ExtremeDurationsAreCut) {

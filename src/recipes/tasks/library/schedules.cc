@@ -17,16 +17,15 @@ namespace library {
 namespace {
 
 // The zone is looked up here, so that a misspelt name is reported to its author.
-Result<tasks::ScheduleRecord> checked_schedule_record(const TaskSchedule& schedule,
-                                                      const TaskScheduleOptions& options) {
-  tasks::ScheduleRecord record = TRY(task_schedule_record(schedule, options));
+Result<tasks::ScheduleRecord> checked_schedule_record(const TaskSchedule& schedule) {
+  tasks::ScheduleRecord record = TRY(task_schedule_record(schedule));
   const std::string& zone = record.timetable.zone_name();
   if (zone.empty() || find_system_zone(zone)) return record;
   return fail(Code::Invalid, fmt::format("this machine has no time zone {}: check the name, or install tzdata", zone));
 }
 
-Call<void> schedule_task_call(SharedTaskQueue state, TaskSchedule schedule, const TaskScheduleOptions& options) {
-  Result<tasks::ScheduleRecord> record = checked_schedule_record(schedule, options);
+Call<void> schedule_task_call(SharedTaskQueue state, TaskSchedule schedule) {
+  Result<tasks::ScheduleRecord> record = checked_schedule_record(schedule);
   auto start = [name = std::move(schedule.name), record = std::move(record)](tasks::Producer& producer,
                                                                              Done<void> done) mutable {
     if (!record) return done(std::move(record).error());
@@ -92,16 +91,11 @@ Result<std::vector<TaskScheduleInfo>> task_schedule_infos(const tasks::Keys& key
 }  // namespace
 }  // namespace library
 
-Result<> TaskQueue::schedule(TaskSchedule schedule) const { return set_schedule(std::move(schedule), {}); }
+Result<> TaskQueue::schedule(TaskSchedule schedule) const {
+  return state_->engine->wait(library::schedule_task_call(state_, std::move(schedule)));
+}
 void TaskQueue::schedule(TaskSchedule schedule, Callback<void> done) const {
-  set_schedule(std::move(schedule), {}, std::move(done));
-}
-
-Result<> TaskQueue::set_schedule(TaskSchedule schedule, const TaskScheduleOptions& options) const {
-  return state_->engine->wait(library::schedule_task_call(state_, std::move(schedule), options));
-}
-void TaskQueue::set_schedule(TaskSchedule schedule, const TaskScheduleOptions& options, Callback<void> done) const {
-  state_->engine->begin(library::schedule_task_call(state_, std::move(schedule), options), std::move(done));
+  state_->engine->begin(library::schedule_task_call(state_, std::move(schedule)), std::move(done));
 }
 
 Result<std::vector<TaskScheduleInfo>> TaskQueue::schedules() const {

@@ -20,6 +20,7 @@ struct TaskRun {
   static TaskAttempt attempt(std::shared_ptr<HoldingState> holding, std::shared_ptr<TaskRun> run) {
     return {std::move(holding), std::move(run)};
   }
+  static const HoldingState& holding_of(const TaskAttempt& attempt) { return *attempt.state_; }
   static const TaskRun& of(const TaskAttempt& attempt) { return *attempt.run_; }
 
   const tasks::Worker::RunId id;
@@ -31,7 +32,7 @@ struct TaskRun {
   const Instant start = boot_now();
   std::atomic<bool> completes_itself = false;                // the handler has called completion()
   std::atomic<milliseconds> retry_pause = milliseconds(-1);  // negative: the backoff applies
-  mutable std::string warning{};                             // used on the thread of the handler only
+  std::atomic<bool> keeps_result = false;
 };
 
 }  // namespace witan::library

@@ -32,14 +32,12 @@
 namespace witan {
 namespace library {
 
-Instant timeout_of(const TaskAttempt& attempt) {
-  const TaskRun& run = TaskRun::of(attempt);
-  return run.start + run.claim.record.policy.timeout;
+Duration lease_time_of(const TaskAttempt& attempt) {
+  const HoldingState& holding = TaskRun::holding_of(attempt);
+  return holding.session->engine().stops().remaining(holding.place.lease);
 }
 
 void retry_only_after_return(const TaskAttempt& attempt) { TaskRun::of(attempt).await_return(); }
-
-void set_warning(const TaskAttempt& attempt, std::string text) { TaskRun::of(attempt).warning = std::move(text); }
 
 namespace {
 
@@ -55,7 +53,7 @@ tasks::Outcome run_task_handler(const TaskHandler& handler, TaskAttempt& attempt
   }
   // If the transaction has committed, the claim has ended, and this outcome has no effect.
   if (run.completes_itself) return {Failed, "the handler returned without a commit of its completion()"};
-  return {.kind = Done, .text = *std::move(result), .warning = run.warning};
+  return {.kind = Done, .text = *std::move(result)};
 }
 
 Result<std::vector<tasks::Choice>> apply_task_rule(const TaskRule& rule, tasks::Offer offer) {
@@ -109,8 +107,10 @@ struct TaskCrew {
 // One call of work().
 class TaskWork {
  public:
-  TaskWork(std::shared_ptr<SessionState> session, const TaskQueueState& queue, const TaskHandler& handler)
-      : session_(std::move(session)), keys_(queue.keys), settings_(queue.work), handler_(handler) {}
+  TaskWork(std::shared_ptr<SessionState> session, const TaskQueueState& queue, const TaskHandler& handler,
+           const WorkOptions& options)
+      : session_(std::move(session)), keys_(queue.keys), options_(options), handler_(handler),
+        on_start_(options.on_start ? queue.engine->adopt(options.on_start) : nullptr) {}
   // The worker is destroyed before the session, because the loop runs its tasks in order.
   ~TaskWork() {
     end(*crew_, {});
@@ -120,7 +120,8 @@ class TaskWork {
   TaskWork(const TaskWork&) = delete;
   TaskWork& operator=(const TaskWork&) = delete;
 
-  Result<> run(const std::stop_token& stop, tasks::WorkerOptions options, const TaskRule& rule) {
+  Result<> run(const std::stop_token& stop, tasks::WorkerOptions options) {
+    const TaskRule& rule = options_.rule;
     TRY(start_threads(options.record.capacity + options.spares));
     session_->run([this, crew = crew_, options = std::move(options), asks = rule != nullptr](client::Session& held) {
       crew->worker = std::make_unique<tasks::Worker>(held, keys_, options, handlers(asks));
@@ -135,7 +136,7 @@ class TaskWork {
       });
     }
     Result<> result = ruling ? *crew_->result : ruling;
-    if (crew_->has_abandoned) run_callback(*settings_.on_hang, result);
+    if (crew_->has_abandoned) run_callback(options_.on_hang, result);
     return result;
   }
 
@@ -173,11 +174,9 @@ class TaskWork {
         .on_interrupt = [&crew, &stops](auto id) { stops.add(0, crew.holdings.at(id)->stop); },
         .on_lost = [&crew](auto id) { crew.holdings.at(id)->release(); },
         .on_end = [&crew](Result<> result) { end(crew, std::move(result)); }};
-    if (settings_.on_hang != nullptr) made.on_abandon = [&crew] { crew.has_abandoned = true; };
-    if (settings_.on_start != nullptr) {
-      made.on_start = [this] {
-        session_->engine().call_back([notice = settings_.on_start] { run_callback(*notice); });
-      };
+    if (options_.on_hang) made.on_abandon = [&crew] { crew.has_abandoned = true; };
+    if (on_start_ != nullptr) {
+      made.on_start = [this] { session_->engine().call_back([notice = on_start_] { run_callback(*notice); }); };
     }
     if (!asks) return made;
     made.rule = [&crew](tasks::Offer offer, Function<void(std::vector<tasks::Choice>)> answer) {
@@ -218,12 +217,20 @@ class TaskWork {
       TaskAttempt attempt = TaskRun::attempt(holding, run);
       tasks::Outcome outcome = run_task_handler(handler_, attempt, *run);
       if (const milliseconds pause = run->retry_pause; pause >= milliseconds(0)) outcome.pause = pause;
+      outcome.ignores_loss = run->keeps_result || !holding->is_watched;
       outcome.may_precede_stop = !outcome.pause && !run->completes_itself;
+      if (outcome.kind != tasks::Outcome::Kind::Done && !run->completes_itself) report_failure(attempt, outcome.text);
       tell([&crew = *crew_, id = run->id, outcome = std::move(outcome)](tasks::Worker& worker) mutable {
         worker.finish(id, std::move(outcome));
         crew.holdings.extract(id).mapped()->release();
       });
     }
+  }
+
+  void report_failure(const TaskAttempt& attempt, const std::string& text) {
+    session_->engine().report(
+        {Code::Unknown, fmt::format("attempt {} of the task {} has failed: {}", attempt.attempt(), attempt.id(), text),
+         Error::Kind::Handler});
   }
 
   std::optional<TaskCrew::Started> next_start() {
@@ -249,17 +256,19 @@ class TaskWork {
 
   const std::shared_ptr<SessionState> session_;
   const tasks::Keys& keys_;
-  const WorkSettings settings_;
+  const WorkOptions& options_;
   const TaskHandler& handler_;
+  const std::shared_ptr<const Callable<void()>> on_start_;  // may be null, and may outlive this object
   const std::shared_ptr<TaskCrew> crew_ = std::make_shared<TaskCrew>();
   std::vector<std::thread> threads_;
 };
 
-// Returns a state whose settings can still be changed.
-SharedTaskQueue copy_task_queue(const TaskQueueState& queue) {
-  auto copy = std::make_shared<TaskQueueState>(queue.engine, queue.session, queue.keys);
-  copy->work = queue.work;
-  return copy;
+void close_together(SessionState& parent, const std::shared_ptr<SessionState>& child) {
+  parent.run([weak = std::weak_ptr(child)](client::Session& session) {
+    session.on_close([weak] {
+      if (const auto alive = weak.lock()) alive->on_loop().close();
+    });
+  });
 }
 
 }  // namespace
@@ -274,7 +283,7 @@ int TaskAttempt::attempt() const { return static_cast<int>(run_->claim.record.at
 int TaskAttempt::generation() const { return static_cast<int>(run_->claim.record.generation); }
 
 std::chrono::nanoseconds TaskAttempt::time_left() const {
-  return std::max(library::timeout_of(*this) - library::boot_now(), Duration::zero());
+  return std::max(run_->start + run_->claim.record.policy.timeout - library::boot_now(), Duration::zero());
 }
 
 Transaction TaskAttempt::completion(std::string result) const {
@@ -290,40 +299,13 @@ Transaction TaskAttempt::completion(std::string result) const {
   return made;
 }
 
+void TaskAttempt::keep_result() const { run_->keeps_result = true; }
+
 void TaskAttempt::set_retry_pause(std::chrono::nanoseconds pause) const {
   run_->retry_pause = std::chrono::ceil<milliseconds>(Wait(pause).limit());
 }
 
-TaskQueue TaskQueue::with_start_notice(std::function<void()> on_start) const {
-  TaskQueue queue = *this;
-  queue.state_ = library::copy_task_queue(*state_);
-  queue.state_->work.on_start = on_start ? state_->engine->adopt(std::move(on_start)) : nullptr;
-  return queue;
-}
-
-TaskQueue TaskQueue::with_spare_threads(int count) const {
-  TaskQueue queue = *this;
-  queue.state_ = library::copy_task_queue(*state_);
-  queue.state_->work.spare_threads = count;
-  return queue;
-}
-
-TaskQueue TaskQueue::with_hang_handler(std::function<void(const Result<>&)> on_hang) const {
-  TaskQueue queue = *this;
-  queue.state_ = library::copy_task_queue(*state_);
-  queue.state_->work.on_hang = on_hang ? state_->engine->adopt(std::move(on_hang)) : nullptr;
-  return queue;
-}
-
-TaskQueue TaskQueue::with_patient_stop() const {
-  TaskQueue queue = *this;
-  queue.state_ = library::copy_task_queue(*state_);
-  queue.state_->work.has_patient_stop = true;
-  return queue;
-}
-
 Result<> TaskQueue::work(const std::stop_token& stop, const TaskHandler& handler, const WorkOptions& options) const {
-  constexpr Duration kDefaultTtl = seconds(10);  // that of Session
   if (auto refused = state_->engine->refusal()) return *std::move(refused);
   tasks::WorkerOptions checked{.random = os::random_seed(),
                                .record = {.name = options.name.empty() ? library::process_name() : options.name,
@@ -332,17 +314,20 @@ Result<> TaskQueue::work(const std::stop_token& stop, const TaskHandler& handler
                                .grace = Wait(options.grace).limit(),
                                .timeout = state_->engine->timeout(),
                                .find_zone = library::find_system_zone,
-                               .spares = state_->work.spare_threads,
-                               .has_patient_stop = state_->work.has_patient_stop};
+                               .spares = options.spare_threads,
+                               .has_patient_stop = options.patient_stop};
   TRY(tasks::check(checked.record));
   if (checked.spares < 0 || checked.spares > tasks::kMaxCapacity) {
     return fail(Code::Invalid,
                 fmt::format("the spare threads of a worker must be between 0 and {}", tasks::kMaxCapacity));
   }
   if (stop.stop_requested()) return {};
-  auto session = state_->session;
-  if (session == nullptr) session = std::make_shared<library::SessionState>(state_->engine, kDefaultTtl);
-  return library::TaskWork(std::move(session), *state_, handler).run(stop, std::move(checked), options.rule);
+  // The leader writes the assignments with the worker's lease, and so needs permission for all keys of that lease. The
+  // application's other keys therefore stay on the application's session.
+  const std::shared_ptr<library::SessionState>& parent = state_->session;
+  auto session = std::make_shared<library::SessionState>(state_->engine, state_->ttl);
+  if (parent != nullptr) library::close_together(*parent, session);
+  return library::TaskWork(std::move(session), *state_, handler, options).run(stop, std::move(checked));
 }
 
 }  // namespace witan

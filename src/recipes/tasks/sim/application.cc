@@ -15,13 +15,20 @@ namespace {
 
 constexpr const char* kQueueName = "library/tasks";
 
+// The record of all handlers of a world.
+struct Handled {
+  std::set<std::string> finished;  // ids of tasks
+  size_t starts = 0;
+  size_t repetitions = 0;
+};
+
 class HealthyWorker final : public Instance {
  public:
-  explicit HealthyWorker(Site site)
-      : Instance(std::move(site)),
+  HealthyWorker(Site site, Handled& handled)
+      : Instance(std::move(site)), handled_(handled),
         worker_(site_.session, tasks::Keys(kQueueName),
                 {.random = site_.rng.next(), .record = {.name = site_.id, .capacity = site_.rng.between(2, 4)}},
-                {.on_run = [this](tasks::Worker::RunId id, const tasks::Claim&, const std::string&) { run(id); },
+                {.on_run = [this](auto id, const tasks::Claim& claim, const std::string&) { run(id, claim.id); },
                  .on_interrupt = [this](tasks::Worker::RunId id) { interrupted_.insert(id); },
                  .on_lost = [](tasks::Worker::RunId) {},
                  .on_end = [this](const Result<>&) { has_ended_ = true; }}) {}
@@ -30,13 +37,18 @@ class HealthyWorker final : public Instance {
   std::string missing(const std::set<std::string>& /*running*/) const override { return ""; }
 
  private:
-  void run(tasks::Worker::RunId id) {
-    after(milliseconds(600), [this, id] {
+  void run(tasks::Worker::RunId id, const std::string& task) {
+    ++handled_.starts;
+    handled_.repetitions += handled_.finished.count(task);
+    after(milliseconds(600), [this, id, task] {
       using enum tasks::Outcome::Kind;
-      worker_.finish(id, {interrupted_.erase(id) > 0 ? Failed : Done, "text"});
+      const bool is_interrupted = interrupted_.erase(id) > 0;
+      if (!is_interrupted) handled_.finished.insert(task);
+      worker_.finish(id, {is_interrupted ? Failed : Done, "text"});
     });
   }
 
+  Handled& handled_;
   std::set<tasks::Worker::RunId> interrupted_;
   tasks::Worker worker_;
 };
@@ -45,7 +57,9 @@ class Workers final : public Application {
  public:
   explicit Workers(Rng rng) : rng_(rng) {}
 
-  std::unique_ptr<Instance> start(Site site) override { return std::make_unique<HealthyWorker>(std::move(site)); }
+  std::unique_ptr<Instance> start(Site site) override {
+    return std::make_unique<HealthyWorker>(std::move(site), handled_);
+  }
 
   void operate(client::Api& api) override {
     if (!producer_) producer_.emplace(api, keys_, seconds(5));
@@ -68,7 +82,13 @@ class Workers final : public Application {
   void demand_work() override {
     wanted_ = submissions_ + kTasksOfDemand;
     ticks_at_demand_.reset();
+    handled_.starts = 0;
   }
+
+  std::string missing_first(const verify::Truth& /*truth*/, size_t /*programs*/) const override {
+    return handled_.starts == 0 ? "the start of a task" : "";
+  }
+  size_t repetitions() const override { return handled_.repetitions; }
 
   std::string missing(const verify::Truth& truth, size_t /*programs*/) const override {
     size_t ticks = 0;
@@ -102,6 +122,7 @@ class Workers final : public Application {
 
   const tasks::Keys keys_{kQueueName};
   Rng rng_;
+  Handled handled_;
   std::optional<tasks::Producer> producer_;
   bool has_schedule_ = false;
   size_t submissions_ = 0;
