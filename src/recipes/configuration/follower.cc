@@ -30,8 +30,8 @@ bool is_temporary(const Error& error) {
 
 Follower::Follower(client::Session& session, Keys keys, FollowerOptions options, Handlers handlers)
     : session_(session), api_(session.api()), keys_(std::move(keys)), name_(std::move(options.name)),
-      parse_timeout_(options.parse_timeout), handlers_(std::move(handlers)), stable_(std::move(options.initial)),
-      unparsed_(std::move(options.unparsed)),
+      observes_(options.observes), parse_timeout_(options.parse_timeout), handlers_(std::move(handlers)),
+      stable_(std::move(options.initial)), unparsed_(std::move(options.unparsed)),
       min_version_(std::max({options.earlier_version, number_of(stable_), number_of(unparsed_)})),
       stored_(stable_ ? stable_->id : VersionId()), cache_warning_(std::move(options.cache_warning)),
       examination_timer_(api_.loop()), retry_timer_(api_.loop()), store_timer_(api_.loop()),
@@ -68,7 +68,7 @@ void Follower::on_update(const client::CacheUpdate& update) {
       // An operator may have deleted the whole configuration. The report must then be written again, because a push
       // asks only followers that have a report.
       if (deleted) reporter_.audit();
-    } else if (item.key() == keys_.offer()) {
+    } else if (item.key() == keys_.offer() && !observes_) {
       const Result<Offer> offer = decode_offer(item.value());  // a deletion has no value
       offer_ = offer ? std::optional(*offer) : std::nullopt;
       if (offer) last_offer_ = offer->id;
@@ -89,7 +89,8 @@ void Follower::reconcile() {
     use(*stable_, false);
   }
   store();
-  reporter_.set(report());
+  if (!observes_) reporter_.set(report());
+  if (handlers_.on_denial) handlers_.on_denial(reporter_.denial_at_start());
   handlers_.on_readiness(readiness(wanted));
 }
 
@@ -333,7 +334,7 @@ Result<> Follower::readiness(const std::vector<VersionId>& wanted) const {
 std::string Follower::reason_not_ready() const {
   if (stable_) {
     if (storing_) return "the cache file is not written yet";
-    return reporter_.created() == 0 ? "the report of this program is not written yet" : "";
+    return reporter_.created() == 0 && !observes_ ? "the report of this program is not written yet" : "";
   }
   if (history_.versions.empty()) return history_warning_.empty() ? "no version was pushed yet" : history_warning_;
   const VersionId& active = history_.versions.front().id;

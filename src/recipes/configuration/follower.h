@@ -55,6 +55,7 @@ struct FollowerOptions {
   std::optional<Version> unparsed{};
   // The number of the version that the program had before this start, unless `initial` or `unparsed` has that version.
   int64_t earlier_version = 0;
+  bool observes = false;  // writes no report, and ignores offers
 };
 
 // The follower uses the newest activated version that the parser accepts, or the offered version while the follower is
@@ -84,6 +85,8 @@ class Follower {
     // Tells what is missing until the follower has selected and stored its version, and takes part in pushes. The code
     // is Refused or Invalid if a refused read ends the wait (client::Resumption), and otherwise Timeout.
     Function<void(const Result<>& ready)> on_readiness;
+    // Passes Reporter::denial_at_start() before each call of on_readiness. Optional.
+    Function<void(const std::optional<Error>& denial)> on_denial;
   };
 
   // `session` must outlive the follower. Handlers may run inside the constructor.
@@ -152,6 +155,7 @@ class Follower {
   client::Api& api_;
   const Keys keys_;
   const std::string name_;
+  const bool observes_;
   const Duration parse_timeout_;
   Handlers handlers_;
 

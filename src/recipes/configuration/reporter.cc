@@ -27,6 +27,7 @@ class Reporter::Writer {
   void set_listener(client::Session::ListenerId listener) { listener_ = listener; }
   std::string id() const { return fmt::format("{:016x}-{:x}", token_, static_cast<uint64_t>(lease_)); }
   client::Revision created() const { return session_.holds(lease_) ? stored_.create_revision : 0; }
+  const std::optional<Error>& denial_at_start() const { return denial_at_start_; }
 
   void set(std::string value) {
     wanted_ = std::move(value);
@@ -41,7 +42,7 @@ class Reporter::Writer {
     notify_and_proceed();
   }
   void audit() {
-    if (!busy_ && !closed_ && lease_ != 0) send(std::nullopt);
+    if (!busy_ && !closed_ && lease_ != 0 && !wanted_.empty()) send(std::nullopt);
   }
   void close() {
     closed_ = true;
@@ -74,7 +75,9 @@ class Reporter::Writer {
   bool doubt_ = false;          // a write may be executed late, because stored_ has not changed since
   bool late_creation_ = false;  // a write may be executed late if the key is deleted
   bool closed_ = false;
-  bool denied_ = false;                 // the program was notified of a denial, and no write has succeeded since
+  bool denied_ = false;  // the program was notified of a denial, and no write has succeeded since
+  bool has_written_ = false;
+  std::optional<Error> denial_at_start_;
   client::Releases::UnderWay release_;  // from close() on
   env::Timer pause_;
   client::Backoff backoff_;
@@ -125,6 +128,8 @@ void Reporter::Writer::on_response(const client::TxnResponse& response, const st
     stored_ = {};
   } else if (value) {
     denied_ = false;
+    has_written_ = true;
+    denial_at_start_.reset();
     stored_.value = *value;
     stored_.lease = lease_;
     stored_.mod_revision = response.header.revision;
@@ -142,11 +147,16 @@ void Reporter::Writer::on_error(const Error& error, bool wrote) {
   }
   if (client::error_kind(error) == client::ErrorKind::PermissionDenied && !denied_ && !closed_) {
     denied_ = true;
-    const std::string text = fmt::format(
-        "this program cannot answer pushes, because it may not write below {} (see "
-        "`witan grant --follow`): {}",
-        prefix_, error.message);
-    api_.troubles().report({Code::Refused, text});
+    const Error denial{Code::Refused,
+                       fmt::format("this program cannot answer pushes, because it may not write below {} "
+                                   "({}): use `witan grant --follow`, or let it only observe",
+                                   prefix_, error.message)};
+    if (has_written_ || api_.resumption().waits(denial, client::Life::Starting)) {
+      api_.troubles().report(denial);
+    } else {
+      denial_at_start_ = denial;
+      on_change_();
+    }
   }
   if (error.code == Code::NotFound) session_.check(lease_);
   pause_.start(api_.pause(backoff_), [this] {
@@ -167,6 +177,7 @@ Reporter::~Reporter() { writer_->close(); }
 void Reporter::set(const Report& report) { writer_->set(encode(report)); }
 void Reporter::audit() { writer_->audit(); }
 
+const std::optional<Error>& Reporter::denial_at_start() const { return writer_->denial_at_start(); }
 std::string Reporter::id() const { return writer_->id(); }
 client::Revision Reporter::created() const { return writer_->created(); }
 

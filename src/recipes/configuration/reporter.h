@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "client/connection/messages.h"
@@ -16,7 +17,8 @@ namespace witan::configuration {
 // renewal of the lease. All calls and callbacks run on the loop of the session's Api.
 class Reporter {
  public:
-  // `token` must be random. Calls `on_change` when created() may have changed. `session` must outlive the reporter.
+  // `token` must be random. Calls `on_change` when created() or denial_at_start() may have changed. `session` must
+  // outlive the reporter.
   Reporter(client::Session& session, const Keys& keys, uint64_t token, Task on_change);
   // Deletes the key in the background.
   ~Reporter();
@@ -31,6 +33,8 @@ class Reporter {
   std::string id() const;
   // The create revision of the key; 0 unless the key is known to exist under a valid lease.
   client::Revision created() const;
+  // Set while the user may not write the key, unless a report was written before.
+  const std::optional<Error>& denial_at_start() const;
 
  private:
   class Writer;

@@ -62,6 +62,7 @@ std::vector<Parameter> config_follow_parameters() {
            .value = "MODE"},
           config_duration_flag("--limit", "how long each COMMAND may run (default 10s)", 1),
           config_duration_flag("--ttl", "pushes wait this long for this follower after it died (default 10s)", 1000),
+          {"--observe", Parameter::Kind::Switch, "use each activated version, but take no part in pushes"},
           kKeepTrying};
 }
 
@@ -85,6 +86,9 @@ constexpr std::string_view kConfigFollowHelp =
 CommandFamily config_commands() {
   const Parameter file{
       .name = "FILE", .kind = Parameter::Kind::Name, .help = "the new version; - for standard input", .required = true};
+  std::vector<Parameter> of_push = config_push_parameters(file);
+  of_push.push_back({"--create", Parameter::Kind::Switch, "accept a NAME that has neither a version nor a follower"});
+  of_push.push_back({"--allow-empty", Parameter::Kind::Switch, "accept an empty FILE"});
   return {
       .name = "config",
       .summary = "Push configuration to running programs, which check it first",
@@ -92,9 +96,9 @@ CommandFamily config_commands() {
           {.name = "push",
            .summary = "Offer a new version to the followers, and activate it if all accept",
            .help = kConfigPushHelp,
-           .parameters = config_push_parameters(file),
+           .parameters = of_push,
            .run = config_push,
-           .exit_codes = {kFollowerIsBehind, kSignalOfCommand},
+           .exit_codes = {kFollowerIsBehind, {"4", "NAME has neither a version nor a follower"}, kSignalOfCommand},
            .rules = {{"--canary-time", Subcommand::Rule::Needs, "--canary", "--canary-time needs --canary PERCENT"}}},
           {.name = "follow",
            .summary = "Keep a file equal to the active version, until a signal arrives",

@@ -49,7 +49,7 @@ class FollowedFile {
         hooks_(arguments, file_.file()) {}
 
   // Starts to follow. `self` must point to this object. Error: the file cannot be replaced.
-  Result<> start(const std::shared_ptr<FollowedFile>& self, const Session& session, std::string id);
+  Result<> start(const std::shared_ptr<FollowedFile>& self, const Session& session, ConfigOptions options);
   // Applies the version again if someone has changed the file, or if the last write or start of the reload has failed.
   void repair();
   // Leaves a canary, because no follower would take the version on trial out of the file later.
@@ -81,12 +81,12 @@ class FollowedFile {
   Result<> outcome_;  // of the last apply() of version_
 };
 
-Result<> FollowedFile::start(const std::shared_ptr<FollowedFile>& self, const Session& session, std::string id) {
+Result<> FollowedFile::start(const std::shared_ptr<FollowedFile>& self, const Session& session, ConfigOptions options) {
   TRY(file_.file().check());
   TRY(set_mode());
   file_.file().remove_abandoned_drafts();
   library::FileFollower follower;
-  follower.options.program = std::move(id);
+  follower.options = std::move(options);
   // The check ends before the library stops waiting for the check.
   follower.options.parse_timeout = hooks_.limit() + FollowerHooks::kEndTime;
   // An existing file does not tell the number of its version.
@@ -170,7 +170,8 @@ int config_follow(const Client& client, const ClientCommand& command, const Argu
   SignalQueue signals;
   const auto file = std::make_shared<FollowedFile>(command, arguments, *mode);
   const Session session(client, arguments.duration("--ttl", seconds(10)));
-  const Result<> started = file->start(file, session, arguments.text("--id"));
+  const Result<> started =
+      file->start(file, session, {.program = arguments.text("--id"), .observe = arguments.has("--observe")});
   if (!started) return fail_with(command, kTask, started.error());
   std::string told;
   int exit_code = kDone;

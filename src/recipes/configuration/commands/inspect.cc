@@ -11,7 +11,6 @@
 #include "program/cli/status.h"
 #include "program/cli/terminal.h"
 #include "recipes/configuration/commands/commands.h"
-#include "recipes/configuration/commands/unasked_users.h"
 
 namespace witan::cli {
 namespace {
@@ -96,7 +95,6 @@ int config_status(const Client& client, const ClientCommand& command, const Argu
   const Result<ConfigStatus> status = ConfigAdmin(client, arguments.text("NAME")).status();
   if (!status) return fail_reading_named(command, "read the status", status.error());
   if (print_now(command.json ? config_status_json(*status) : config_status_text(*status)) != kDone) return kError;
-  warn_of_unasked_users(client, command.connection, arguments.text("NAME"));
   const bool rejected =
       status->active && std::ranges::count(status->followers, status->active->number, &ConfigFollower::rejected) > 0;
   if (rejected || !status->unreadable.empty()) return kUnreadable;

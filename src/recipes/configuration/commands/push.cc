@@ -19,7 +19,6 @@
 #include "program/cli/terminal.h"
 #include "program/cli/until_signal.h"
 #include "recipes/configuration/commands/commands.h"
-#include "recipes/configuration/commands/unasked_users.h"
 #include "recipes/configuration/format.h"
 #include "recipes/configuration/push.h"
 
@@ -79,19 +78,17 @@ std::string push_result_text(const PushResult& result) {
   return result ? fmt::format("{}version {} is active\n", answers, result.version) : answers;
 }
 
-std::string push_result_json(const PushResult& result, const std::vector<std::string>& unasked_users) {
+std::string push_result_json(const PushResult& result) {
   wire::JsonWriter out;
   const bool unknown = !result && result.outcome.error().code == Code::Unknown;
   out.open('{').key("activated").raw(unknown ? "null" : result ? "true" : "false").optional("version", result.version);
   if (!result) out.field("error", result.outcome.error().message);
   write_config_followers(out, result.followers);
-  out.optional("unasked_users", unasked_users);
   return out.optional("canaries", result.canaries).close('}').take() + "\n";
 }
 
-int print_push_result(const ClientCommand& command, std::string_view task, const PushResult& result,
-                      const std::vector<std::string>& unasked_users) {
-  const int printed = print_now(command.json ? push_result_json(result, unasked_users) : push_result_text(result));
+int print_push_result(const ClientCommand& command, std::string_view task, const PushResult& result) {
+  const int printed = print_now(command.json ? push_result_json(result) : push_result_text(result));
   if (!result) {
     const int exit_code = fail_with(command, task, result.outcome.error());
     return result.outcome.error().code == Code::NotFound && result.version == 0 ? kMissing : exit_code;
@@ -126,10 +123,17 @@ int run_config_push(const Client& client, const ClientCommand& command, const Ar
     if (stopped_by == 0) stopped_by = signal;
     stop.request_stop();
   });
-  std::vector<std::string> unasked_users;
-  if (result) unasked_users = warn_of_unasked_users(client, command.connection, arguments.text("NAME"));
-  const int exit_code = print_push_result(command, task, result, unasked_users);
+  const int exit_code = print_push_result(command, task, result);
   return stopped_by != 0 && !result ? kSignal + stopped_by : exit_code;
+}
+
+// The first push to a name without a follower looks like a push to a misspelt name.
+Result<> check_push_target(const Client& client, const Arguments& arguments) {
+  if (arguments.has("--create")) return {};
+  const ConfigStatus status = TRY(ConfigAdmin(client, arguments.text("NAME")).status());
+  if (status.active || status.offered != 0 || !status.followers.empty() || !status.unreadable.empty()) return {};
+  return fail(Code::NotFound, fmt::format("{} has neither a version nor a follower: check the name, or add --create",
+                                          one_line_of(arguments.text("NAME"))));
 }
 
 }  // namespace
@@ -138,7 +142,15 @@ int config_push(const Client& client, const ClientCommand& command, const Argume
   constexpr size_t kMaxMiB = configuration::kMaxVersionBytes >> 20;
   const std::string file = arguments.text("FILE");
   Result<std::string> bytes = file == "-" ? os::read_to_end(STDIN_FILENO, kMaxMiB) : os::read_whole_file(file, kMaxMiB);
-  if (bytes) return run_config_push(client, command, arguments, *std::move(bytes));
+  // The command before a pipe may have failed.
+  if (bytes && bytes->empty() && !arguments.has("--allow-empty")) {
+    bytes = fail(Code::Invalid, "the input is empty; add --allow-empty if that is intended");
+  }
+  if (bytes) {
+    const Result<> exists = check_push_target(client, arguments);
+    if (exists) return run_config_push(client, command, arguments, *std::move(bytes));
+    return print_push_result(command, "push", {.outcome = exists});
+  }
   const bool too_large = bytes.error().code == Code::Exhausted;
   print_error(fmt::format("witan: cannot push {}: {}{}", file, bytes.error().message,
                           too_large ? ", which is the limit of a version: split the configuration" : ""));

@@ -87,7 +87,7 @@ class RunningPush {
 
  private:
   static Function<void(const configuration::Progress&)> progress_handler(
-      Engine& engine, std::function<void(const PushProgress&)> on_progress) {
+      Engine& engine, Callable<void(const PushProgress&)> on_progress) {
     if (!on_progress) return nullptr;
     return [&engine, callback = engine.adopt(std::move(on_progress))](const configuration::Progress& now) {
       engine.call_back([callback, now] {
@@ -134,7 +134,7 @@ PushResult wait_for_push(const std::shared_ptr<Engine>& engine, const std::strin
 }
 
 void begin_push(const std::shared_ptr<Engine>& engine, const std::string& name, configuration::PushRequest request,
-                PushOptions options, std::function<void(PushResult)> done) {
+                PushOptions options, Callable<void(PushResult)> done) {
   if (engine->forked()) return run_callback(done, PushResult{.outcome = engine->refusal().value_or(Error())});
   const auto deliver = [&owner = *engine, callback = engine->adopt(std::move(done))](configuration::PushEnd end) {
     owner.call_back([callback, end = std::move(end)] { run_callback(*callback, push_result_of(end)); });
@@ -198,14 +198,14 @@ ConfigAdmin::ConfigAdmin(const Client& client, std::string name)
 PushResult ConfigAdmin::push(std::string bytes, PushOptions options) const {
   return library::wait_for_push(engine_, name_, {.bytes = std::move(bytes)}, std::move(options));
 }
-void ConfigAdmin::push(std::string bytes, PushOptions options, std::function<void(PushResult)> done) const {
+void ConfigAdmin::push(std::string bytes, PushOptions options, Callable<void(PushResult)> done) const {
   library::begin_push(engine_, name_, {.bytes = std::move(bytes)}, std::move(options), std::move(done));
 }
 
 PushResult ConfigAdmin::rollback(int64_t version, PushOptions options) const {
   return library::wait_for_push(engine_, name_, {.restore = version}, std::move(options));
 }
-void ConfigAdmin::rollback(int64_t version, PushOptions options, std::function<void(PushResult)> done) const {
+void ConfigAdmin::rollback(int64_t version, PushOptions options, Callable<void(PushResult)> done) const {
   library::begin_push(engine_, name_, {.restore = version}, std::move(options), std::move(done));
 }
 

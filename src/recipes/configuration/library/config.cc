@@ -7,7 +7,6 @@
 #include <atomic>
 #include <condition_variable>
 #include <exception>
-#include <functional>
 #include <memory>
 #include <mutex>
 #include <new>
@@ -33,12 +32,12 @@ namespace library {
 namespace {
 
 using ConfigValue = std::shared_ptr<const void>;  // the user's T
-using ConfigParser = std::function<Result<ConfigValue>(std::string_view)>;
-using ConfigCallback = std::function<void(ConfigValue, int64_t, std::function<void()> done)>;
+using ConfigParser = Callable<Result<ConfigValue>(std::string_view)>;
+using ConfigCallback = Callable<void(ConfigValue, int64_t, Callable<void()> done)>;
 
-ConfigCallback done_at_return(std::function<void(ConfigValue, int64_t)> on_change) {
+ConfigCallback done_at_return(Callable<void(ConfigValue, int64_t)> on_change) {
   if (!on_change) return {};
-  return [on_change = std::move(on_change)](ConfigValue value, int64_t version, const std::function<void()>& done) {
+  return [on_change = std::move(on_change)](ConfigValue value, int64_t version, const Callable<void()>& done) {
     on_change(std::move(value), version);
     done();
   };
@@ -110,18 +109,24 @@ class LatestConfig {
     changed_.notify_all();
   }
 
+  void set_denial(const std::optional<Error>& denial) {
+    const std::lock_guard lock(mutex_);
+    denial_ = denial;
+  }
+
   Result<> wait_ready(const std::string& name, const Wait& wait, Duration with_version) const {
     const Instant end = boot_now() + wait.limit();
     std::unique_lock lock(mutex_);
-    const auto refused = [this] { return !ready_ && ready_.error().code != Code::Timeout; };
+    const auto refused = [this] { return denial_ || (!ready_ && ready_.error().code != Code::Timeout); };
     changed_.wait_for(lock, wait.stop(), wait.limit(), [&] { return in_use_->parsed != nullptr || refused(); });
     if (in_use_->parsed == nullptr) {
       const Error& missing = ready_.error();  // A follower without a version is never ready.
+      if (denial_ && missing.code == Code::Timeout) return *denial_;
       return fail(missing.code, fmt::format("there is no version of {}: {}", name, missing.message));
     }
     changed_.wait_for(lock, wait.stop(), std::min(end - boot_now(), with_version),
-                      [this] { return ready_.has_value(); });
-    return {};
+                      [this] { return ready_.has_value() || denial_; });
+    return denial_ ? *denial_ : Result<>();
   }
 
  private:
@@ -130,6 +135,7 @@ class LatestConfig {
   std::unique_ptr<const ConfigInUse> in_use_ = std::make_unique<const ConfigInUse>();
   std::atomic<const ConfigInUse*> published_ = in_use_.get();
   Result<> ready_ = Error{Code::Timeout, "no server has answered"};
+  std::optional<Error> denial_;  // the program may not answer pushes
 };
 
 // All functions may be called from any thread.
@@ -230,7 +236,8 @@ Result<configuration::FollowerOptions> ConfigState::follower_options(const Setup
   configuration::FollowerOptions out{.name = options.program.empty() ? process_name() : options.program,
                                      .token = os::random_seed(),
                                      .parse_timeout = Wait(options.parse_timeout).limit(),
-                                     .earlier_version = setup.earlier_version};
+                                     .earlier_version = setup.earlier_version,
+                                     .observes = options.observe};
   if (options.fallback) {
     Result<configuration::Parsed> parsed = adopt_config_value(engine(), run_config_parser(*parser_, *options.fallback));
     if (!parsed) return fail(Code::Invalid, "the parser rejects the fallback: " + parsed.error().message);
@@ -250,6 +257,7 @@ configuration::Follower::Handlers ConfigState::handlers(ConfigCallback on_change
   const std::weak_ptr<Engine> weak = session_->shared_engine();
   configuration::Follower::Handlers out;
   out.use = [latest = latest_](const configuration::Version& version, bool canary) { latest->set(version, canary); };
+  out.on_denial = [latest = latest_](const std::optional<Error>& denial) { latest->set_denial(denial); };
   out.on_readiness = [latest = latest_](const Result<>& ready) { latest->set_ready(ready); };
   out.parse = [weak, threads = threads_, parser = parser_, cancelled = cancelled_](const Blob& bytes,
                                                                                    Done<configuration::Parsed> done) {

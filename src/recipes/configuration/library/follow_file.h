@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <string>
 #include <string_view>
 
@@ -13,9 +12,9 @@ namespace witan::library {
 
 struct FileFollower {
   ConfigOptions options;
-  int64_t earlier_version = 0;                            // as in configuration::FollowerOptions
-  std::function<Result<>(std::string_view bytes)> check;  // as Config::Parser
-  Config<std::string>::OnChange on_change;                // gets the bytes
+  int64_t earlier_version = 0;                       // as in configuration::FollowerOptions
+  Callable<Result<>(std::string_view bytes)> check;  // as Config::Parser
+  Config<std::string>::OnChange on_change;           // gets the bytes
 };
 
 ConfigBase follow_for_file(const Session& session, std::string_view name, FileFollower follower);

@@ -50,7 +50,7 @@ class Followers final : public Application {
   }
 
   void operate(client::Api& api) override {
-    if (is_pushing_ || !rng_.chance(1, 4)) return;
+    if (is_pushing_ || (!rng_.chance(1, 4) && demanded_ != 0)) return;
     is_pushing_ = true;
     configuration::PushRequest request{.bytes = std::to_string(rng_.next()),
                                        .canary_percent = rng_.chance(1, 3) ? 50 : 0,
