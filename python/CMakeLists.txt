@@ -35,4 +35,5 @@ target_link_libraries(_native PRIVATE "${library}")
 install(TARGETS _native DESTINATION witan)
 install(PROGRAMS "${WITAN_BUILT}/witan" DESTINATION witan_command)
 # A wheel has no symbolic links, so the library gets its soname. The build fails if the two projects differ in version.
-install(PROGRAMS "${library}.${SKBUILD_PROJECT_VERSION}" DESTINATION witan RENAME libwitan.so.0.1.0)
+string(REGEX MATCH "^[0-9]+[.][0-9]+" soversion "${SKBUILD_PROJECT_VERSION}")
+install(PROGRAMS "${library}.${SKBUILD_PROJECT_VERSION}" DESTINATION witan RENAME libwitan.so.${soversion})

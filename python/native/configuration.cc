@@ -1,7 +1,6 @@
 // Configurations. Python keeps the parsed values, and the library has only a number for each.
 #include <atomic>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -15,13 +14,13 @@ namespace {
 
 // Expires when the library has dropped the number, so that Python can drop the value.
 using NumberUse = std::weak_ptr<const int64_t>;
-using NumberedParser = std::function<Result<>(const std::string& bytes, const int64_t& number, const NumberUse& use)>;
+using NumberedParser = Callable<Result<>(const std::string& bytes, const int64_t& number, const NumberUse& use)>;
 
 // Pushes wait for the program until end(). The last copy also ends the wait, because a closed channel drops its
 // letters.
 class Applying {
  public:
-  explicit Applying(std::function<void()> done) : once_(std::make_shared<Once>()) { once_->done = std::move(done); }
+  explicit Applying(Callable<void()> done) : once_(std::make_shared<Once>()) { once_->done = std::move(done); }
   void end() const { once_->call(); }
 
  private:
@@ -31,13 +30,13 @@ class Applying {
       const bool was_called = is_called.exchange(true);
       if (!was_called) done();
     }
-    std::function<void()> done;
+    Callable<void()> done;
     std::atomic<bool> is_called = false;
   };
   std::shared_ptr<Once> once_;
 };
 
-using NumberedNotice = std::function<void(int64_t number, int64_t version, const Applying&)>;
+using NumberedNotice = Callable<void(int64_t number, int64_t version, const Applying&)>;
 
 class NumberedConfig : public ConfigBase {
  public:
@@ -51,7 +50,7 @@ class NumberedConfig : public ConfigBase {
       return Value(number);
     };
     const auto has_reader = std::make_shared<std::atomic<bool>>(false);
-    const auto notify = [on_change, has_reader](const Value& value, int64_t version, std::function<void()> done) {
+    const auto notify = [on_change, has_reader](const Value& value, int64_t version, Callable<void()> done) {
       const Applying applying(std::move(done));
       if (!*has_reader) applying.end();
       on_change(number_in(value), version, applying);

@@ -2,7 +2,6 @@
 #include <chrono>
 #include <condition_variable>
 #include <cstddef>
-#include <functional>
 #include <mutex>
 #include <optional>
 #include <stop_token>
@@ -31,7 +30,7 @@ constexpr std::chrono::seconds kPauseAfterFailedLead{1};
 
 // Python shares the leadership instead of borrowing it, because a proclaim() in the pool can outlast the handler.
 Result<> run_candidate(const Election& election, std::string value, const std::stop_token& stop,
-                       const std::function<Result<>(const Handle<Leadership>&)>& lead) {
+                       const Callable<Result<>(const Handle<Leadership>&)>& lead) {
   return election.run(std::move(value), stop, [&](Leadership& won) {
     const Handle<Leadership> leadership = make_handle<Leadership>(std::move(won));
     const Result<> outcome = lead(leadership);

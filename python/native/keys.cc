@@ -1,5 +1,4 @@
 // Clients, sessions, transactions and caches.
-#include "witan/keys.h"
 #include <optional>
 #include <string>
 #include <utility>
@@ -26,6 +25,10 @@ Transaction& add_put(Transaction& transaction, std::string key, std::string valu
   return transaction.put(std::move(key), std::move(value));
 }
 
+Watch watch_keys(const Client& client, const WatchQuery& query, Callback<Changes> on_changes) {
+  return client.watch(query, std::move(on_changes));
+}
+
 // Selects the form with a callback among the overloads of a free function.
 template <class... P>
 auto with_callback(void (*function)(const Client&, P...)) {
@@ -47,9 +50,9 @@ void bind_keys(nb::module_& module) {
       .later("list", &Client::list)
       .later("erase", &Client::erase)
       .later("put", put_key)
-      .later("page", with_callback(list_page))
-      .later("swap", with_callback(swap_value))
-      .later("pop", with_callback(pop_key))
+      .later("page", &Client::list_page)
+      .later("swap", &Client::swap)
+      .later("pop", &Client::pop)
       .later("await_releases", with_callback(await_releases))
       .later("watch", watch_keys)
       .now("keep_trying", keep_trying)

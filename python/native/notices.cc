@@ -16,11 +16,13 @@ namespace {
 class Notices {
  public:
   // Gets the number that Python has given to an object, or a trouble of the client.
-  using Post = std::function<void(int64_t number, const std::optional<Error>& trouble)>;
+  using Post = Callable<void(int64_t number, const std::optional<Error>& trouble)>;
   using StopWatch = std::unique_ptr<std::stop_callback<std::function<void()>>>;
 
   Notices(const Client& client, const Post& post)
-      : post_(post), troubles_(watch_troubles(client, [post](const Error& error) { post(0, error); })) {}
+      : post_(post), troubles_(watch_troubles(client, [post](const Error& error) {
+          if (error.kind != Error::Kind::Handler) post(0, error);  // Python logs the exception itself
+        })) {}
 
   StopWatch of_stop(const std::stop_token& token, int64_t number) const {
     return std::make_unique<StopWatch::element_type>(token, notice(number));
@@ -29,7 +31,7 @@ class Notices {
   void of_end(const Channel& channel, int64_t number) const { channel.mailbox->when_ended(notice(number)); }
 
  private:
-  std::function<void()> notice(int64_t number) const {
+  Callable<void()> notice(int64_t number) const {
     return [post = post_, number] { post(number, std::nullopt); };
   }
 

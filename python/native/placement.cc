@@ -1,7 +1,6 @@
 // Placements, their participants and their routers.
 #include "witan/placement.h"
 #include <chrono>
-#include <functional>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -18,14 +17,13 @@ namespace {
 
 // The settings stay as they are if `change` fails.
 Result<> update_placement(const Placement& placement,
-                          const std::function<Result<PlacementSettings>(const PlacementSettings&)>& change,
-                          bool force) {
+                          const Callable<Result<PlacementSettings>(const PlacementSettings&)>& change, bool force) {
   Result<PlacementSettings> changed;
   const auto apply = [&](PlacementSettings& settings) {
     changed = change(settings);
     if (changed) settings = *changed;
   };
-  const Result<> stored = placement.update_settings(apply, force);
+  const Result<> stored = placement.update(apply, force);
   return changed ? stored : changed.error();
 }
 
@@ -95,9 +93,6 @@ void bind_placement(nb::module_& module) {
       .on_thread("run", &Participant::run)
       .on_thread("run_with_data", &Participant::run_with_data)
       .on_thread("work", &Participant::work)
-      .now("with_start_notice", &Participant::with_start_notice)
-      .now("with_versions", with_versions)
-      .now("with_capacities", with_capacities)
       .now("enter", &Participant::enter)
       .now("handle", &Participant::handle);
   Binding<Role>(module, "Role").as_holding().now("partition", &Role::partition).now("state", &Role::state);

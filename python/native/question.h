@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstddef>
-#include <functional>
 #include <future>
 #include <memory>
 #include <stdexcept>
@@ -109,8 +108,8 @@ void post_value(Mailbox& mailbox, T value) {
 
 // A function without a result only posts the tuple of its arguments, because it may run on the thread of all callbacks.
 template <class Returned, class... Arguments>
-struct HandlerOf<std::function<Returned(Arguments...)>> {
-  static std::function<Returned(Arguments...)> make(nb::handle channel) {
+struct HandlerOf<Callable<Returned(Arguments...)>> {
+  static Callable<Returned(Arguments...)> make(nb::handle channel) {
     return [sender = Reader().read<Channel>(channel).owned->sender()](Arguments... arguments) -> Returned {
       if constexpr (std::is_void_v<Returned>) {
         post_value(*sender, std::make_tuple(arguments...));

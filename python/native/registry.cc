@@ -4,7 +4,6 @@
 #include <string>
 #include <vector>
 #include "python/native/binding.h"
-#include "witan/service_policy.h"
 
 namespace witan::python {
 
@@ -17,17 +16,14 @@ Result<Pick> pick_instance(const Service& service, const std::optional<std::stri
 }  // namespace
 
 void bind_registry(nb::module_& module) {
-  module.def("register", [](const nb::args& given) {
-    using Parameters = std::tuple<Session, std::string, Instance, uint16_t, Probe>;
-    return to_python(
-        std::apply(register_with_weight, read_arguments<Parameters>({}, given, std::make_index_sequence<5>())));
-  });
   Binding<Registration>(module, "Registration")
+      .made_from<Session, std::string, Instance, Probe>()
       .now("set_health", &Registration::set_health)
       .in_pool("confirm", &Registration::confirm);
-  Binding<Registry>(module, "Registry").made_from<Client>().now("follow", follow_service);
+  Binding<Registry>(module, "Registry").made_from<Client>();
   Binding<Service>(module, "Service")
-      .now("condition", condition_of)
+      .made_from<Registry, std::string, ServiceOptions, std::vector<Service>>()
+      .now("condition", &Service::condition)
       .later("on_next", &Service::on_next)
       .now("pick", pick_instance)
       .now("view", &Service::view)

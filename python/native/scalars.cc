@@ -1,7 +1,6 @@
 #include "python/native/scalars.h"
 
 #include <cmath>
-#include "witan/causes.h"
 #include "witan/holding.h"
 #include "witan/wait.h"
 
@@ -52,8 +51,8 @@ nb::object exception_for(const Error& error) {
   if (is_lost(error)) kind = errors.attr("LostError");
   nb::object exception =
       kind(checked(PyUnicode_DecodeUTF8(error.message.data(), std::ssize(error.message), "backslashreplace")));
-  if (is_handler_error(error)) exception.attr("ran") = true;
-  if (is_busy(error)) exception.attr("busy") = true;
+  if (error.kind == Error::Kind::Handler) exception.attr("ran") = true;
+  if (error.kind == Error::Kind::Busy) exception.attr("busy") = true;
   return exception;
 }
 

@@ -72,16 +72,12 @@ void bind_tasks(nb::module_& module) {
       .later("list", &TaskQueue::list)
       .later("cancel", &TaskQueue::cancel)
       .later("retry", &TaskQueue::retry)
-      .later("set_schedule", &TaskQueue::set_schedule)
+      .later("schedule", &TaskQueue::schedule)
       .later("schedules", &TaskQueue::schedules)
       .later("unschedule", &TaskQueue::unschedule)
       .later("wait", &TaskQueue::wait)
       .later("observe", &TaskQueue::observe)
       .later("on_idle", &TaskQueue::on_idle)
-      .now("with_start_notice", &TaskQueue::with_start_notice)
-      .now("with_spare_threads", &TaskQueue::with_spare_threads)
-      .now("with_hang_handler", &TaskQueue::with_hang_handler)
-      .now("with_patient_stop", &TaskQueue::with_patient_stop)
       .on_thread("work", &TaskQueue::work);
   Binding<TaskAttempt>(module, "TaskAttempt")
       .as_holding()
@@ -90,6 +86,7 @@ void bind_tasks(nb::module_& module) {
       .now("attempt", &TaskAttempt::attempt)
       .now("generation", &TaskAttempt::generation)
       .now("time_left", &TaskAttempt::time_left)
+      .now("keep_result", &TaskAttempt::keep_result)
       .now("set_retry_pause", &TaskAttempt::set_retry_pause)
       .now("completion", &TaskAttempt::completion);
   module.def("partition_task_id", [](const nb::args& given) {

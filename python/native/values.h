@@ -27,6 +27,7 @@
 #include <utility>
 #include <vector>
 #include "python/native/scalars.h"
+#include "witan/callable.h"
 #include "witan/wait.h"
 
 namespace witan::python {
@@ -92,7 +93,7 @@ nb::object to_python(T value) {  // NOLINT(performance-unnecessary-value-param):
   }
 }
 
-// Makes a std::function that calls a handler of Python; see question.h.
+// Makes a Callable that calls a handler of Python; see question.h.
 template <class Function>
 struct HandlerOf;
 
@@ -113,11 +114,13 @@ struct Reader {
       return static_cast<T>(read_integer(value, 0, UINT8_MAX));
     } else if constexpr (kIs<T, std::chrono::duration>) {
       return read_duration(value);
+    } else if constexpr (std::is_same_v<T, Error>) {
+      return Error{read<Code>(value[0]), read_bytes(value[1])};
     } else if constexpr (std::is_same_v<T, Wait>) {
       return value.is_none() ? Wait(stop) : Wait(read_duration(value), stop);
     } else if constexpr (std::is_same_v<T, std::stop_token>) {
       return value.is_none() ? stop : *nb::cast<Handle<T>>(value).owned;
-    } else if constexpr (kIs<T, std::function>) {
+    } else if constexpr (kIs<T, Callable>) {
       return value.is_none() ? T() : HandlerOf<T>::make(value);
     } else if constexpr (kIs<T, std::optional>) {
       return value.is_none() ? T() : T(read<typename T::value_type>(value));

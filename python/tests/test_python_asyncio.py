@@ -48,7 +48,7 @@ def test_a_lock_that_was_granted_during_the_cancellation_is_released(client, own
         eventually(lambda: client.list("/l/"))  # blocks the loop
         if not attempt.cancel():
             attempt.result().release()
-        await session.lock("/l", 30)
+        await (await session.lock("/l", 30)).release()
 
     asyncio.run(cancel_late())
     eventually(lambda: client.list("/l/") == [])

@@ -15,8 +15,8 @@ from helpers import with_package
 def test_client_connects_with_a_file_a_name_or_the_selection(witan_server, tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
     monkeypatch.delenv("WITAN_CONTEXT", raising=False)
-    with pytest.raises(witan.NotFoundError, match="no context is selected"):
-        witan.Client.from_context()
+    with pytest.raises(witan.IoError, match="no context is selected"):
+        witan.Client.from_context().get("/a")
     file = tmp_path / "witan/test.context"
     file.parent.mkdir()
     file.write_text(f'format = "witan-context 1"\nendpoints = "{witan_server.endpoint}"\nend\n')
@@ -30,7 +30,24 @@ def test_client_connects_with_a_file_a_name_or_the_selection(witan_server, tmp_p
     assert asyncio.run(read()).value == b"1"
     file.write_text('format = "witan-context 1"\n')
     with pytest.raises(witan.InvalidError, match="copy the file again"):
-        witan.Client.from_context()
+        witan.Client.from_context().get("/a")
+
+
+def test_functions_are_declared_without_a_context_and_submitted_when_it_exists(witan_server, tmp_path):
+    file = tmp_path / "app.context"
+    with witan.Client.from_context(file, keep_trying=True) as client:
+        queue = client.queue("/q")
+        twice = queue.task(name="twice")(lambda number: 2 * number)
+        assert twice(1) == 2 and twice.spec(1).data
+        for use in (lambda: twice.submit(1), client.session, queue.function_worker().run):
+            with pytest.raises(witan.IoError, match="app.context"):
+                use()
+        file.write_text(f'format = "witan-context 1"\nendpoints = "{witan_server.endpoint}"\nend\n')
+        with queue.function_worker():
+            assert twice.submit(2).result(60) == 4
+    with witan.Client.from_context(tmp_path / "absent.context") as unused:
+        queue = unused.queue("/q")
+    pytest.raises(witan.ClosedError, queue.submit)
 
 
 RENEWAL = """

@@ -1,8 +1,10 @@
 """The ends of blocks, losses, and the starts and ends of Runners."""
 
 import asyncio
+import gc
 import queue
 import time
+import weakref
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -42,6 +44,32 @@ def test_keys_are_gone_after_the_block_of_their_object_or_client(client, session
     assert caplog.text == ""
 
 
+@pytest.mark.parametrize("kind", ["lock", "permit", "lead"])
+def test_holding_without_a_reference_lasts_until_its_release(client, kind):
+    holding = weakref.ref(HOLDERS[kind](client, client.session(600)))
+    gc.collect()
+    assert holding().remaining > 0 and client.get(holding().key)
+    holding().release(wait=True)
+    assert holding() is None and client.list("/x") == []
+
+
+def test_lost_holding_is_freed(client):
+    holding = weakref.ref(client.session(2).lock("/l"))
+    client.delete(holding().key)
+    eventually(lambda: holding() is None)
+
+
+def test_statements_that_would_hold_nothing_raise(session, own):
+    with pytest.raises(TypeError, match="campaign"), session.election("/e"):
+        pass
+    with pytest.raises(TypeError, match="hold"), session.barrier("/b"):
+        pass
+    call = own.session().lock("/l")
+    with pytest.raises(TypeError, match="await"):
+        bool(call)
+    call.close()
+
+
 def test_close_and_release_can_wait(client, session, own):
     async def run():
         lease = own.session(600)
@@ -72,8 +100,8 @@ def test_the_end_of_a_client_lets_its_worker_store_the_last_result(client, witan
     assert client.queue("/q").wait(task, 30).result == b"late"
 
 
-def test_losses_are_logged_heard_and_raised_on_request(client, witan_server, caplog):
-    session, heard = client.session(ttl=3, raise_on_loss=True), queue.Queue()
+def test_losses_are_logged_heard_and_raised(client, witan_server, caplog):
+    session, heard = client.session(ttl=3), queue.Queue()
     session.on_loss(lambda: heard.put("session"))
     with pytest.raises(witan.LostError, match="during its block"), session.lock("/l") as lock:
         lock.on_loss(lambda: heard.put("lock"))
@@ -103,7 +131,7 @@ def slow_log(caplog):
 
 def test_a_loss_is_in_the_log_before_a_listener_can_end_the_program(client, slow_log):
     logs = queue.Queue()
-    with client.session(3).lock("/l") as lock:
+    with client.session(3, raise_on_loss=False).lock("/l") as lock:
         lock.on_loss(lambda: logs.put(slow_log.text))
         client.delete(lock.key)
         assert f"{lock.key!r} is lost" in logs.get(timeout=30)
@@ -121,7 +149,7 @@ def test_the_end_of_a_runner_is_in_the_log_before_a_listener_can_end_the_program
 def test_the_deletion_of_a_lock_reaches_a_listener_on_its_loop(own):
     async def run():
         lost = asyncio.Event()
-        async with own.session(3).lock("/l") as lock:
+        async with own.session(3, raise_on_loss=False).lock("/l") as lock:
             lock.on_loss(lost.set)
             await own.delete(lock.key)
             await asyncio.wait_for(lost.wait(), 30)
@@ -138,7 +166,7 @@ def test_listener_from_outside_a_loop_runs_on_the_loop_of_its_client(own, witan_
         loops.put(asyncio.get_running_loop())
 
     async def run():
-        await session.lock("/l")
+        await (await session.lock("/l")).release()
         witan_server.cut_off()
         assert await asyncio.to_thread(loops.get, timeout=60) is asyncio.get_running_loop()
         witan_server.reconnect()

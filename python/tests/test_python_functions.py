@@ -3,8 +3,11 @@
 import asyncio
 import contextlib
 import datetime
+import inspect
 import json
+import multiprocessing
 import random
+import re
 import shlex
 import signal
 import subprocess
@@ -103,6 +106,116 @@ def test_failures_that_a_retry_cannot_cure_take_one_attempt(client):
         assert plain.wait(plain.submit(), 60).attempts == 1
 
 
+def test_stored_error_names_causes_and_members_within_its_limit(client):
+    tasks = client.queue("/q")
+
+    def chain(texts):
+        try:
+            chain(texts[1:]) if texts[1:] else {}[texts[0]]
+        except Exception as error:
+            raise OSError(texts[0]) from error
+
+    def cycle():
+        first, second = KeyError("first"), ValueError("second")
+        first.__cause__, second.__context__ = second, first
+        return first
+
+    @tasks.task(name="fails", max_attempts=1)
+    def fails(kind):
+        if kind == "group":
+            raise ExceptionGroup("all", [*(OSError("same") for _ in range(50)), ExceptionGroup("inner", [cycle()])])
+        if kind == "hidden":
+            try:
+                chain(["secret"])
+            except OSError:
+                raise ValueError("plain") from None
+        chain(["é" * 2000] * 3 + [f"step {number}" for number in range(30)] + ["root"])
+
+    with tasks.function_worker():
+        group, long, hidden = (tasks.wait(fails.submit(kind), 60).error for kind in ("group", "long", "hidden"))
+    assert group.count("OSError: same") == 1 and "KeyError: 'first'\ncaused by ValueError: second\nTraceback" in group
+    assert long.startswith("OSError: éé") and "more exceptions)\ncaused by KeyError: 'root' (test_" in long
+    assert "secret" not in hidden and hidden.endswith("from None")
+
+
+def test_each_failed_attempt_has_one_log_line(client, caplog):
+    tasks = client.queue("/q")
+
+    def retry(_):
+        raise witan.Retry(0, "later")
+
+    handlers = {
+        "raises": lambda _: 1 / 0,
+        "retries": retry,
+        "stops": lambda task: task.stop.wait(60) and None,
+        "uncommitted": lambda task: task.completion() and None,
+        "large": lambda _: bytes((1 << 20) + 1),
+        "committed": lambda task: task.completion().commit() and None,
+        "released": lambda task: tasks.cancel(task.id) or task.release(),
+    }
+    with tasks.worker(capacity=7)(lambda task: handlers[task.id](task)):
+        for name in handlers:
+            tasks.submit(id=name, max_attempts=1, timeout=0.2 if name == "stops" else 60)
+        assert tasks.wait_all(60).failed == 5
+    lines = [line.partition(" has failed: ")[0] for line in caplog.messages]
+    assert sorted(lines) == sorted(f"attempt 1 of the task {name!r}" for name in list(handlers)[:5])
+
+
+def test_options_of_a_function_apply_unless_the_producer_has_chosen_others(client, caplog):
+    tasks, runs = client.queue("/q"), []
+
+    def fail(label):
+        runs.append(label)
+        raise KeyError
+
+    once = tasks.task(name="once", max_attempts=1, backoff=0)(fail)
+    tasks.task(name="often", max_attempts=5, backoff=0)(fail)
+    tasks.task(name="slow", max_attempts=1, timeout=0.05)(lambda _: tasks.current_task().stop.wait(60) and "late")
+
+    def foreign(function, label, **options):
+        return tasks.submit(json.dumps({"function": function, "args": [label]}), id=label, **options)
+
+    foreign("once", "a"), foreign("often", "b"), foreign("once", "c", max_attempts=2), foreign("slow", "d")
+    once.options(id="e", max_attempts=3).submit("e"), once.options(id="f").submit("f")
+    with tasks.function_worker(capacity=6):
+        assert tasks.wait_all(60).failed == 6
+    assert [tasks.get(label).attempts for label in "abcdef"] == [1, 5, 2, 1, 3, 1]
+    assert "".join(sorted(runs)) == "abbbbbcceeef" and "timed out after 50ms" in tasks.get("d").error
+    assert tasks.get("f").data == b'{"function":"once","args":["f"],"kwargs":{}}' and "given back" not in caplog.text
+
+
+def test_foreign_task_gets_the_tags_priority_and_retention_of_its_function(own, client):
+    tasks, plain = own.queue("/q"), client.queue("/q")
+    render = tasks.task(name="render", tags=["gpu"], priority=-7, retention=1)(lambda: "rendered")
+
+    async def work():
+        task = await tasks.submit('{"function":"render"}', id="a/state/assigned/b")
+        async with tasks.function_worker():
+            assert await (await render.options(tags=[], retention=60).submit()).result(60) == "rendered"
+            found = await asyncio.to_thread(eventually, lambda: (now := plain.get(task)).tags and now)
+            assert (found.state, found.attempts, found.tags, found.priority) == ("waiting", 0, ["gpu"], -7)
+            async with tasks.function_worker(tags=["gpu"]):
+                await asyncio.to_thread(eventually, lambda: plain.get(task) is None)
+
+    asyncio.run(work())
+
+
+def test_task_that_has_spent_the_attempts_of_its_function_does_not_run_again(client):
+    old, new, runs = client.queue("/q"), client.queue("/q"), []
+
+    @old.task(name="charge")
+    def charge():
+        worker.stop()
+        raise witan.Retry(0, "the bank is closed")
+
+    new.task(name="charge", max_attempts=1)(lambda: runs.append(1))
+    task, worker = charge.submit(), old.function_worker(grace=60)
+    worker.run()
+    with new.function_worker(), pytest.raises(witan.TaskFailedError, match="(?s)no further attempt.*bank is closed"):
+        task.result(60)
+    assert runs == []
+
+
 def test_reading_a_task_of_another_function_warns_once(client, caplog):
     tasks = client.queue("/q")
     one, two = tasks.task(name="one")(lambda: 1), tasks.task(name="two")(lambda: 2)
@@ -112,6 +225,24 @@ def test_reading_a_task_of_another_function_warns_once(client, caplog):
     wrong = two.by_id(task.id)
     assert wrong.result(60) == 1 and wrong.info() and two.by_id(task.id).info()
     assert caplog.text.count("is a call of one, and not of two") == 2
+
+
+def test_annotations_of_functions_and_listeners_are_not_evaluated(own, caplog):
+    queue = own.queue("/q")
+
+    @queue.task(name="count")
+    async def count(orders: Unknown, pipe: multiprocessing.Queue[int] = None) -> Unknown:  # noqa: F821
+        return len(orders)
+
+    def ended(error: Unknown) -> None:  # noqa: F821
+        pass
+
+    async def work():
+        async with queue.function_worker() as worker:
+            worker.on_end(ended)
+            return await (await count.options(id="a").submit([1, 2])).result(60)
+
+    assert asyncio.run(work()) == 2 and inspect.iscoroutinefunction(count) and "will fail" not in caplog.text
 
 
 def test_mistakes_of_the_caller_are_named(client):
@@ -127,6 +258,9 @@ def test_mistakes_of_the_caller_are_named(client):
         (TypeError, lambda: tasks.task(asyncio.sleep)),
         (witan.ExistsError, lambda: tasks.task(name=one.name)(lambda: 1)),
         (witan.InvalidError, lambda: tasks.task(name="x" * 98)(lambda: 1)),
+        (witan.InvalidError, lambda: tasks.task(name="x", max_attempts=0)(lambda: 1)),
+        (witan.InvalidError, lambda: tasks.task(name="x", timeout=float("inf"))(lambda: 1)),
+        (witan.InvalidError, lambda: tasks.task(name="x", tags=[""])(lambda: 1)),
         (witan.NotFoundError, tasks.current_task),
     ):
         with pytest.raises(kind):
@@ -142,7 +276,7 @@ def test_damaged_data_raises_only_invalid_error():
             at = rng.randrange(len(data))
             data[at : at + rng.randrange(9)] = rng.choice([b"", b"1", b'""', b"[]", b"{}", rng.randbytes(1)])
         with contextlib.suppress(witan.InvalidError):
-            assert list(map(type, decode_call(bytes(data)))) == [str, list, dict]
+            assert list(map(type, decode_call(bytes(data)))) == [str, list, dict, list]
             readable += 1
     assert readable > 10
 
@@ -186,6 +320,8 @@ def jobs(witan_server, tmp_path, monkeypatch):
     (tmp_path / "jobs.py").write_text(f"""
 import asyncio, sys, time, witan
 queue = witan.AsyncClient({witan_server.endpoint!r}).queue("/q")
+lacks_context = witan.Client.from_context("absent.context", keep_trying=True).queue("/q")
+lacks_context.task(print)
 @queue.task
 async def awaits():
     print("running"), await asyncio.sleep(600)
@@ -199,7 +335,7 @@ if __name__ == "__main__":
 
 def test_one_signal_gives_async_tasks_back_and_two_end_the_worker(client, jobs):
     tasks = client.queue("/q")
-    with harness.RunningProcess([*WORKER, "jobs:queue", "--grace", "0.1", "--json"]) as worker:
+    with harness.RunningProcess([*WORKER, "jobs:queue", "--capacity=2", "--json"]) as worker:
         assert "jobs.awaits, jobs.blocks" in json.loads(worker.line(60))["text"]
         for count, name in enumerate(("awaits", "blocks"), 1):
             run(sys.executable, "jobs.py", name)
@@ -212,6 +348,14 @@ def test_one_signal_gives_async_tasks_back_and_two_end_the_worker(client, jobs):
         eventually(lambda: tasks.get("blocks").attempts == 0)
 
 
+def test_workers_have_the_defaults_of_the_library_and_of_task_work():
+    assert re.search(r"int capacity = 1;.*grace\{\};", (harness.REPOSITORY / "include/witan/tasks.h").read_text(), re.S)
+    for command in ([harness.witan_binary(), "task", "work"], WORKER):
+        assert re.search(r"\(default 1\).*\(default 0[s,]", " ".join(run(*command, "--help").split()))
+    for worker in (witan.TaskQueue.worker, witan.TaskQueue.function_worker, witan.Participant.worker):
+        assert [inspect.signature(worker).parameters[name].default for name in ("capacity", "grace")] == [1, 0]
+
+
 def test_the_command_explains_a_wrong_target(jobs):
     for words, code, text in (
         ("jobs", 2, "expected MODULE:QUEUE"),
@@ -219,6 +363,7 @@ def test_the_command_explains_a_wrong_target(jobs):
         ("jobs:absent", 2, "no variable"),
         ("jobs:blocks", 2, "is a TaskFunction"),
         ("jobs:queue --capacity 0", 1, "capacity"),
+        ("jobs:lacks_context", 1, "absent.context"),
     ):
         done = subprocess.run([*WORKER, *words.split()], capture_output=True, text=True, timeout=60)
         assert done.returncode == code and text in done.stderr and "Traceback" not in done.stderr

@@ -113,10 +113,12 @@ def test_children_of_multiprocessing_end_their_sessions_after_their_threads(scri
     assert len(client.list("/done/")) == 3
 
 
-def test_garbage_ends_its_locks_and_its_threads(session, witan_server):
+def test_garbage_ends_its_keys_and_its_threads(client, witan_server):
     def use(number):
         own = witan.Client(witan_server.endpoint).session(600)
-        cycle = [own.lock(f"/l{number}"), own.messenger("/m"), own.config("/c", int, fallback="1")]
+        with own.lock(f"/l{number}") as lock:
+            lock.transaction().put(f"/k{number}", "", session=own).commit()
+        cycle = [lock, own.messenger("/m"), own.config("/c", int, fallback="1")]
         cycle.append(cycle)
         cycle[1].handler("m")(print)
         cycle[2].on_change(max)
@@ -127,4 +129,4 @@ def test_garbage_ends_its_locks_and_its_threads(session, witan_server):
     for number in range(10):
         use(number)
     eventually(lambda: gc.collect() >= 0 and len(os.listdir("/proc/self/task")) <= before)
-    assert session.lock("/l9", 30)
+    eventually(lambda: client.list("/k") == [])

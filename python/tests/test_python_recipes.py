@@ -30,7 +30,7 @@ def client(app):
 
 def test_a_lock_is_lost_in_an_outage_and_the_session_goes_on(witan_client, witan_server):
     session = witan_client.session(ttl=3)
-    with session.lock("/l") as lock:
+    with pytest.raises(witan.LostError, match="during its block"), session.lock("/l") as lock:
         assert lock.remaining > 0 and session.remaining > 0 and not lock.stop.wait(0)
         witan_server.cut_off()
         assert lock.stop.wait(30) and lock.remaining == 0
@@ -54,7 +54,8 @@ def test_shared_locks_permits_and_barriers_make_others_wait(session):
             with pytest.raises(witan.TimeoutError):
                 wait(0)
     for wait in waits:
-        wait(30)
+        if holding := wait(30):
+            holding.release()
 
     def take_part(_):
         with session.double_barrier("/app/d", 3, 30) as own:

@@ -20,7 +20,7 @@ import witan
 from waiting import eventually, wait_for
 
 JOBS = """
-import asyncio, ctypes, os, pathlib, subprocess, time, witan
+import asyncio, ctypes, multiprocessing.shared_memory, os, pathlib, resource, subprocess, time, witan
 assert not os.path.exists("../broken"), "the import fails"
 queue = witan.{kind}({endpoint!r}).queue({name!r})
 os.chdir("..")
@@ -43,8 +43,14 @@ def holds_gil(seconds):
     os.write(1, b"running\\n")
     ctypes.PyDLL(None).sleep(seconds)
 @queue.task
-def crashes():
-    ctypes.string_at(0)
+def crashes(code=None):
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    ctypes.string_at(0) if code is None else os._exit(code)
+@queue.task
+def shares_memory(then):
+    memory = multiprocessing.shared_memory.SharedMemory(create=True, size=1)
+    pathlib.Path(then).write_text(f"{{memory.name}} {{subprocess.Popen(['sleep', '600']).pid}}")
+    crashes() if then == "crash" else time.sleep(600)
 if isinstance(queue._client, witan.AsyncClient):
     @queue.task
     async def sleeps():
@@ -63,13 +69,13 @@ def start(witan_server, client, tmp_path):
         with contextlib.suppress(ProcessLookupError):
             os.killpg(worker.process.pid, signal.SIGKILL)
 
-    def start(name, *flags, kind="Client", more=""):
+    def start(name, *flags, kind="Client", more="", wrapper=()):
         folder, prefix = tmp_path / name, "async " * (kind == "AsyncClient")
         folder.mkdir()
         code = JOBS.format(kind=kind, endpoint=witan_server.endpoint, name=name, prefix=prefix)
         (folder / "jobs.py").write_text(code + more)
         popen = functools.partial(subprocess.Popen, cwd=folder, start_new_session=True)
-        words = [sys.executable, "-m", "witan", "worker", "jobs:queue", *flags]
+        words = [*wrapper, sys.executable, "-m", "witan", "worker", "jobs:queue", "--capacity=8", *flags]
         worker = stack.enter_context(harness.RunningProcess(words, popen=popen))
         stack.callback(end_group, worker)
         return client.queue(name), worker
@@ -201,7 +207,7 @@ def test_grace_also_ends_a_held_gil_and_the_threads_of_a_pool(start):
     assert held_worker.wait(60) == 0 and pool_worker.wait(60) == 0
 
 
-def test_failed_import_is_repeated_only_after_a_hang(start, tmp_path):
+def test_failed_import_is_repeated_only_in_a_replacement(start, tmp_path):
     queue, worker = start("q")
     call(queue, "waits", timeout=1)
     wait_for(worker, "running")
@@ -212,13 +218,55 @@ def test_failed_import_is_repeated_only_after_a_hang(start, tmp_path):
     assert queue.wait(call(queue, "process"), 60).state == "done"
 
 
+@pytest.mark.parametrize("kind", ["Client", "AsyncClient"])
+def test_crash_costs_one_attempt_and_no_wait_for_the_lease(start, kind):
+    queue, worker = start("q", "--capacity=1", kind=kind, more="queue.task(name='once', max_attempts=1)(crashes)")
+    crashing = [call(queue, "crashes"), queue.submit('{"function":"once","args":[0]}')]
+    assert queue.wait(call(queue, "process"), 60).state == "done"
+    wait_for(worker, "has ended with the signal 11"), wait_for(worker, f"its last task was {crashing[1].id!r}")
+    assert queue.wait_all(5).workers == 1 and states(queue) == [("failed", 1), ("failed", 1), ("done", 1)]
+    worker.process.terminate()
+    assert worker.wait(60) == 0
+
+
+def test_crashes_without_a_task_end_the_first_import_and_delay_later_starts(start):
+    importing = start("first", more="crashes()")[1]
+    idle = start("idle", more="""
+import threading
+def crash():
+    while "witan-heartbeat" not in str(threading.enumerate()):
+        time.sleep(0.01)
+    time.sleep(0.3), crashes()
+threading.Thread(target=crash).start()
+""")[1]
+    assert importing.wait(60) == -signal.SIGSEGV
+    wait_for(idle, "the next try is in 2 s")
+    idle.process.terminate()
+    assert idle.wait(60) == 0
+
+
+def test_replaced_process_leaves_no_program_and_no_shared_memory(start, tmp_path):
+    wrapper = ["sh", "-c", 'sleep 600 & echo $! > sidecar; exec "$@"', "sh"]
+    workers = {then: start(f"{then}-queue", wrapper=wrapper) for then in ("crash", "hang")}
+    for then, (queue, _) in workers.items():
+        call(queue, "shares_memory", then, timeout=1 if then == "hang" else 60)
+    for then, (_, worker) in workers.items():
+        wait_for(worker, "replacing the process")
+        memory, program = (tmp_path / then).read_text().split()
+        await_end(int(program))
+        eventually(lambda memory=memory: not os.path.exists(f"/dev/shm/{memory}"))
+        sidecar = int((tmp_path / f"{then}-queue/sidecar").read_text())
+        assert ") S " in pathlib.Path(f"/proc/{sidecar}/stat").read_text()
+
+
 def test_parent_and_child_end_together(start):
-    (killed, parent), (crashing, worker), (held, signalled) = start("killed"), start("crashing"), start("held")
+    (killed, parent), (aborted, worker), (held, signalled) = start("killed"), start("aborted"), start("held")
     child = int(killed.wait(call(killed, "process"), 60).result)
     parent.process.kill()
     await_end(child)
-    call(crashing, "crashes")
-    assert worker.wait(60) == -signal.SIGSEGV
+    aborted.wait(call(aborted, "process"), 60)
+    worker.process.send_signal(signal.SIGUSR1)
+    assert worker.wait(60) == -signal.SIGUSR1
     call(held, "holds_gil", 600)
     wait_for(signalled, "running")
     signalled.process.send_signal(signal.SIGINT), signalled.process.send_signal(signal.SIGTERM)

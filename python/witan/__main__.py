@@ -21,10 +21,13 @@ import witan
 from witan import _children
 from witan._handlers import log
 from witan._heartbeat import Heartbeat
+from witan._modes import Blocking, complete
 from witan._supervisor import STOP_SIGNALS, Supervisor
+from witan._task_keys import keys_of
 from witan._worker_board import Board, Phase
 
-_GRACE_S = 20  # leaves cancelled functions time for their cleanup within the 30 s of Kubernetes
+_UNREGISTER_S = 2
+_GRACE_HELP = "time for running tasks after a signal (default 0, but plain functions may then finish)"
 
 
 class UsageError(Exception):
@@ -57,10 +60,10 @@ def parse_arguments() -> argparse.Namespace:
     commands = parser.add_subparsers(required=True, metavar="worker")
     add = commands.add_parser("worker", help="run the functions of a queue until SIGTERM or Ctrl-C").add_argument
     add("queue", metavar="MODULE:QUEUE", help="a module, and its variable with the queue, such as shop.tasks:queue")
-    add("--capacity", type=int, default=8, metavar="N", help="tasks that run at once (default %(default)s)")
+    add("--capacity", type=int, default=1, metavar="N", help="tasks that run at once (default %(default)s)")
     add("--tag", action="append", default=[], help="also take tasks with this tag; can be repeated")
     add("--name", default="", help="for `witan task list` (default HOST:PID)")
-    add("--grace", type=float, metavar="SECONDS", help="limit a stop (default: plain functions may finish)")
+    add("--grace", type=float, metavar="SECONDS", help=_GRACE_HELP)
     add("--json", action="store_true", help="log in JSON lines, unless the module sets up logging")
     return parser.parse_args(with_settled_switch(sys.argv[1:], "--json"))
 
@@ -118,9 +121,17 @@ def stop_at_signals(board: Board, stop: Callable[[], None]) -> None:
         signal.signal(signal.SIGHUP, on_signal)
 
 
+def unregister_crashed_worker(queue: witan.TaskQueue[Any], attempt: str) -> None:
+    """Until its lease expires, the crashed worker would keep its tasks and the lead, and would get further tasks."""
+    with contextlib.closing(queue._client._inner.erase(keys_of(attempt).worker)) as deletion:
+        complete(Blocking().read(deletion, _UNREGISTER_S))  # after a failure, the lease expires
+
+
 def work(options: argparse.Namespace, board: Board) -> None:
     queue = find_queue(options.queue)
     logging.basicConfig(level=logging.INFO, handlers=[log_output(options.json)])
+    if board.crashed_attempt:
+        unregister_crashed_worker(queue, board.crashed_attempt)
 
     def on_hang(error: witan.Error | None) -> None:
         has_failed = error is not None and not isinstance(error, witan.TimeoutError)
@@ -136,7 +147,7 @@ def work(options: argparse.Namespace, board: Board) -> None:
         capacity=options.capacity,
         tags=options.tag,
         name=options.name or f"{socket.gethostname()}:{os.getppid()}",
-        grace=_GRACE_S if options.grace is None else options.grace,
+        grace=options.grace or 0,
         on_hang=on_hang,
     )
     heartbeat = Heartbeat(board, worker.stop)

@@ -21,6 +21,7 @@ class ConfigSource[T]:
     parse_timeout: Duration
     ttl: Duration
     follow_in_children: bool
+    observe: bool
 
 
 class Parsed[T](NamedTuple):
@@ -43,7 +44,7 @@ class Following[T]:
         if inspect.iscoroutinefunction(source.parser):
             raise TypeError("a parser runs on a thread, so it cannot be an `async def`")
         parse = handlers.serve(source.parser, self._parse, may_refuse=True)
-        options = (source.cache_file, source.fallback, source.program, source.parse_timeout)
+        options = (source.cache_file, source.fallback, source.program, source.parse_timeout, source.observe)
         return _native.ConfigStart.make(session, source.name).follow(parse, options, self.changes)
 
     async def _parse(self, data: bytes, number: int, use: Any) -> None:

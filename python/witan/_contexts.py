@@ -25,6 +25,9 @@ def connector(reference: bytes, keeps_trying: bool) -> Callable[[Any], Any]:
             with contextlib.suppress(errors.Error):
                 return _native.connect_with_context(reference)
             time.sleep(_POLL_S)
-        return _native.connect_with_context(reference)
+        try:
+            return _native.connect_with_context(reference)
+        except errors.NotFoundError as error:  # any call can connect, and its NotFoundError would mean a missing key
+            raise errors.IoError(*error.args) from None
 
     return connect

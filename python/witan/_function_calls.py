@@ -7,7 +7,8 @@ from typing import Any, NamedTuple
 from witan import errors
 
 _TAG = "fn:"
-LONGEST_NAME = 100 - len(_TAG)  # bytes; a tag has at most 100
+LONGEST_TAG = 100  # bytes
+LONGEST_NAME = LONGEST_TAG - len(_TAG)
 _to_json = json.JSONEncoder(allow_nan=False, separators=(",", ":")).encode
 
 
@@ -15,6 +16,7 @@ class Call(NamedTuple):
     function: str
     args: Sequence[Any]
     kwargs: Mapping[str, Any]
+    keep: Sequence[str] = ()  # the options of the task that the function's options do not replace
 
 
 def with_tags(tags: Sequence[str], functions: Iterable[str]) -> list[str]:
@@ -25,8 +27,11 @@ def with_tags(tags: Sequence[str], functions: Iterable[str]) -> list[str]:
 
 
 def encode_call(call: Call) -> str:
+    fields = call._asdict()
+    if not call.keep:
+        del fields["keep"]
     try:
-        return _to_json(call._asdict())
+        return _to_json(fields)
     except (TypeError, ValueError) as error:
         raise TypeError(f"the arguments of {call.function} must be JSON: {error}") from None
 
@@ -37,9 +42,9 @@ def decode_call(data: bytes) -> Call:
         fields = json.loads(data)
     except (ValueError, RecursionError) as error:
         raise errors.InvalidError(f"the data of the task is no JSON: {error}") from None
-    match {"args": [], "kwargs": {}, **fields} if isinstance(fields, dict) else None:
-        case {"function": str(function), "args": list(args), "kwargs": dict(kwargs)}:
-            return Call(function, args, kwargs)
+    match {"args": [], "kwargs": {}, "keep": [], **fields} if isinstance(fields, dict) else None:
+        case {"function": str(function), "args": list(args), "kwargs": dict(kwargs), "keep": list(keep)}:
+            return Call(function, args, kwargs, keep)
     raise errors.InvalidError('the data of the task must be {"function": "NAME", "args": [...], "kwargs": {...}}')
 
 

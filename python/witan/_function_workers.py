@@ -15,8 +15,9 @@ from typing import Any
 from witan import errors
 from witan._direct_calls import called_by_worker
 from witan._function_calls import LONGEST_NAME, decode_call, encode_result
+from witan._function_options import DeclaredOptions
 from witan._handlers import result_of
-from witan._modes import Async, Blocking
+from witan._modes import Async
 from witan.attempts import Task
 
 Function = Callable[..., Any]
@@ -41,9 +42,10 @@ def as_current(task: Task[Any]) -> Iterator[None]:
 class Functions:
     def __init__(self) -> None:
         self._by_name: dict[str, Function] = {}
+        self._options: dict[str, DeclaredOptions] = {}  # has the same names
         self.around_call: Callable[[Task[Any]], contextlib.AbstractContextManager[object]] = contextlib.nullcontext
 
-    def add(self, function: Function, name: str) -> str:
+    def add(self, function: Function, name: str, options: DeclaredOptions) -> str:
         """Returns the name."""
         name = name or _default_name(function)
         if not name.isprintable() or len(name.encode()) > LONGEST_NAME:
@@ -51,7 +53,7 @@ class Functions:
         known = self._by_name.get(name, function)
         if known is not function and not _is_imported_again(known, function):
             raise errors.ExistsError(f"the queue has another function with the name {name}; use name=")
-        self._by_name[name] = function
+        self._options[name], self._by_name[name] = options, function
         return name
 
     def names(self) -> list[str]:
@@ -59,22 +61,20 @@ class Functions:
             raise errors.InvalidError("the queue has no functions; import the modules that use its @task first")
         return sorted(self._by_name)
 
-    def handler(self, mode: Blocking | Async) -> Callable[[Task[Any]], Awaitable[str | None]]:
+    def handler(self, client: Any) -> Callable[[Task[Any]], Awaitable[str | None]]:
         """The result is no `async def`, because a worker of a Client refuses those."""
+        return lambda task: self._call(client, task)
 
-        def call_function(task: Task[Any]) -> Awaitable[str | None]:
-            return self._call(mode, task)
-
-        call_function.__qualname__ = "of a function task"  # for the log
-        return call_function
-
-    async def _call(self, mode: Blocking | Async, task: Task[Any]) -> str | None:
-        name, args, kwargs = decode_call(task.data)
+    async def _call(self, client: Any, task: Task[Any]) -> str | None:
+        name, args, kwargs, keep = decode_call(task.data)
         if (function := self._by_name.get(name)) is None:
             raise errors.NotFoundError(f"this worker has no function {name!r}; give such tasks the tag fn:NAME")
+        may_run = await self._options[name].apply(client, task, keep)
+        if not may_run:
+            return None
         call = functools.partial(function, *args, **kwargs)
         try:
-            blocks_loop = isinstance(mode, Async) and not inspect.iscoroutinefunction(function)
+            blocks_loop = isinstance(task._mode, Async) and not inspect.iscoroutinefunction(function)
             with as_current(task), self.around_call(task), called_by_worker(function):
                 return encode_result(await result_of(await _on_thread(task, call) if blocks_loop else call()))
         except Exception as error:

@@ -31,10 +31,11 @@ from witan._operations import InMode
 FOLLOW_AGAIN_S = 5
 # A refused view repeats its last error at once. The look sends no request.
 _LOOK_AGAIN_S = 0.25
+_NO_PROCESS = 0
 
 
 class Handle(InMode[Mode]):
-    """Ends with close(), with its `with` block, with its owner, or with the last reference.
+    """Ends with close(), with its `with` block, with its owner, or, unless it is a Holding, with the last reference.
 
     The end of the block waits up to 2 s until the cluster has released all that the object holds.
     """
@@ -88,6 +89,12 @@ class Handle(InMode[Mode]):
             channel.close()
         for child in self._living_children():
             child._close()
+
+    def _postpone(self) -> Self:
+        """Leaves the native object to `_remake`, which runs at the first use as in a forked child."""
+        if self._object is not None:
+            self._process = _NO_PROCESS
+        return self
 
     def _about(self, subject: Data) -> Self:
         """Sets the key or name for the errors of this object, and of the objects that it makes."""

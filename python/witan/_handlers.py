@@ -1,12 +1,12 @@
 """Runs the user's functions for the library: on daemon threads, or as tasks of the event loop."""
 
+import annotationlib
 import asyncio
 import contextlib
 import contextvars
 import inspect
 import logging
 import threading
-import traceback
 import weakref
 from collections.abc import Awaitable, Callable
 from typing import Any, NamedTuple
@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 from witan import _log, _native, errors
 from witan._bells import LoopBell
 from witan._codec import Data, decode
+from witan._failure_texts import describe
 from witan._modes import Async, Blocking, complete
 
 type Returns[T] = T | Awaitable[T]
@@ -21,13 +22,13 @@ type Returns[T] = T | Awaitable[T]
 Adapter = Callable[..., Awaitable[object]]
 
 log = _log.log
-_REPORTED_FRAMES = 5  # the innermost ones, because the cluster stores about a kilobyte of an error
 
 
 class Handler(NamedTuple):
     function: object  # the user's, for the log
     adapter: Adapter
     may_refuse: bool = False  # a witan.Error is a usual answer
+    logs_itself: bool = False  # the adapter logs the exceptions of the function
 
 
 def check_handler(mode: Blocking | Async, handler: object) -> None:
@@ -35,6 +36,11 @@ def check_handler(mode: Blocking | Async, handler: object) -> None:
         raise TypeError(f"expected a function, not {type(handler).__name__}")
     if isinstance(mode, Blocking) and inspect.iscoroutinefunction(handler):
         raise TypeError("an `async def` handler needs an AsyncClient")
+
+
+def signature_of(function: Callable[..., object]) -> inspect.Signature:
+    """Evaluates no annotation, because an annotation may be valid only for type checkers."""
+    return inspect.signature(function, follow_wrapped=False, annotation_format=annotationlib.Format.STRING)
 
 
 def is_cancellation(error: BaseException) -> bool:
@@ -75,23 +81,14 @@ async def run_handler(handler: Handler, call: _native.Question | tuple[Any, ...]
     except BaseException as error:
         if not isinstance(call, tuple):
             kind = next((kind for kind in errors.BY_CODE if isinstance(error, kind)), errors.UnknownError)
-            call.fail(errors.BY_CODE.index(kind), _describe(error).encode("utf-8", "backslashreplace"))
+            call.fail(errors.BY_CODE.index(kind), describe(error))
         if is_cancellation(error) or isinstance(error, KeyboardInterrupt):
             raise
-        is_usual = isinstance(error, errors.Retry) or (handler.may_refuse and isinstance(error, errors.Error))
-        level = logging.INFO if is_usual else logging.ERROR
+        if handler.logs_itself:
+            return
+        level = logging.INFO if handler.may_refuse and isinstance(error, errors.Error) else logging.ERROR
         name = getattr(handler.function, "__qualname__", handler.function)
         log.log(level, "the handler %s has failed", name, exc_info=True)
-
-
-def _describe(error: BaseException) -> str:
-    """The exception comes first, so that a cut text still has it."""
-    own = __file__.rpartition("/")[0] + "/"
-    frames = [frame for frame in traceback.extract_tb(error.__traceback__) if not frame.filename.startswith(own)]
-    lines = traceback.format_exception_only(error)
-    if frames:
-        lines += ["Traceback (most recent call last):\n", *traceback.format_list(frames[-_REPORTED_FRAMES:])]
-    return "".join(lines).rstrip()
 
 
 class _Threads:
@@ -155,11 +152,13 @@ class Handlers(contextlib.AbstractContextManager["Handlers"]):
         self._mode = mode
         self._channels: list[_native.Channel] = []
 
-    def serve(self, function: object, adapter: Adapter, may_refuse: bool = False) -> _native.Channel:
+    def serve(
+        self, function: object, adapter: Adapter, *, may_refuse: bool = False, logs_itself: bool = False
+    ) -> _native.Channel:
         """Returns the channel that stands for the user's function. The service ends when the library drops it."""
         check_handler(self._mode, function)
         self._channels.append(_native.Channel.make())
-        serve_channel(self._mode, self._channels[-1], Handler(function, adapter, may_refuse))
+        serve_channel(self._mode, self._channels[-1], Handler(function, adapter, may_refuse, logs_itself))
         return self._channels[-1]
 
     def decoding(self, function: Callable[..., object] | None, *kinds: Any) -> _native.Channel | None:

@@ -45,7 +45,6 @@ class Heartbeat:
         self._pool = WatchedPool()
         # The latest timeout among the cancelled calls, whose threads may still run in the pool.
         self._leftovers_end: float | None = None
-        self._exits = False
 
     def start(self) -> None:
         threading.Thread(target=self._beat, name="witan-heartbeat", daemon=True).start()
@@ -57,6 +56,7 @@ class Heartbeat:
         call = _Call(attempt, time.monotonic() + attempt._inner.time_left(), caller)
         with self._lock:
             self._calls[attempt] = call
+            self._board.last_attempt = attempt.key
             self._board.deadline = self._deadline()
         try:
             with self._pool.for_one_call():
@@ -78,7 +78,7 @@ class Heartbeat:
 
     def begin_exit(self) -> None:
         with self._lock:
-            self._exits = True
+            self._board.exits = True
             self._board.deadline = self._deadline()
 
     def _beat(self) -> None:
@@ -103,7 +103,7 @@ class Heartbeat:
         self._board.has_left = True
 
     def _deadline(self) -> float:
-        if self._exits:  # Python waits for the threads of pools. Other exit handlers may take any time.
+        if self._board.exits:  # Python waits for the threads of pools. Other exit handlers may take any time.
             return math.inf if self._leftovers_end is None else self._leftovers_end
         return 0 if self._pool.is_clogged() else min(self._deadline_of_gil(), self._deadline_of_loop())
 
@@ -121,7 +121,8 @@ class Heartbeat:
         return min((call.end() for call in suspects), default=math.inf)
 
     def _send_probe(self) -> None:
-        if self._loop is None or self._exits or (self._loop_probe is not None and not self._loop_probe.is_set()):
+        is_unanswered = self._loop_probe is not None and not self._loop_probe.is_set()
+        if self._loop is None or self._board.exits or is_unanswered:
             return
         self._loop_probe = threading.Event()
         self._loop.call_soon_threadsafe(self._loop_probe.set)

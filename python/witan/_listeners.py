@@ -3,11 +3,10 @@
 import asyncio
 import contextlib
 import contextvars
-import inspect
 import threading
 from collections.abc import Callable
 
-from witan._handlers import Handler, check_handler, log, result_of, run_handler
+from witan._handlers import Handler, check_handler, log, result_of, run_handler, signature_of
 from witan._modes import Async, Blocking, complete
 
 _running: set[asyncio.Task[None]] = set()  # a loop keeps only weak references to its tasks
@@ -16,7 +15,7 @@ _running: set[asyncio.Task[None]] = set()  # a loop keeps only weak references t
 def _warn_unless_callable_with(function: Callable[..., object], arguments: int) -> None:
     """Raises nothing, because a program with such a function works until the event."""
     try:
-        signature = inspect.signature(function, follow_wrapped=False)
+        signature = signature_of(function)
     except (TypeError, ValueError):  # some built-in functions have no signature
         return
     try:

@@ -54,6 +54,9 @@ class Pending[T](Coroutine[Any, Any, T]):
 
         __exit__ = __enter__
 
+        def __bool__(self) -> bool:
+            raise TypeError("use `await` for the calls of an AsyncClient, before you test their results")
+
 
 class _FunctionLike:
     """Passes for the function `shown` with inspect, pydoc and unittest.mock, which all use isinstance()."""

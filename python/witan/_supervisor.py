@@ -1,8 +1,8 @@
 """Supervisor: the parent process of `python -m witan worker`. It runs no code of the user, so it cannot hang.
 
 Only the end of a process ends a function that hangs. So a child runs the functions, and promises on the Board when it
-will show progress again (_heartbeat.py). The parent passes signals on, replaces a child that breaks this promise, and
-otherwise ends as its child does.
+will show progress again (_heartbeat.py). The parent passes signals on, replaces a child that breaks this promise or
+crashes, and otherwise ends as its child does.
 """
 
 import contextlib
@@ -10,7 +10,6 @@ import importlib
 import logging
 import math
 import os
-import pathlib
 import resource
 import signal
 import sys
@@ -18,6 +17,8 @@ import time
 from typing import NoReturn
 
 from witan import _native
+from witan._descendants import Descendants
+from witan._task_keys import keys_of
 from witan._worker_board import BEAT_S, Board, Phase
 
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT)
@@ -29,7 +30,7 @@ _ECHO_S = 1
 _HANGS_AFTER_S = 5  # as in the library
 _HEAD_START_S = 1  # a child that is not blocked ends its functions itself, and says why
 _LEAVE_S = 3  # the child waits a second for its stop to reach the cluster, and a second for the end of its sessions
-_LONGEST_PAUSE_S = 30  # between two failed imports
+_FIRST_PAUSE_S, _LONGEST_PAUSE_S = 1, 30  # between two children that fail before their first call of a function
 
 
 class Supervisor:
@@ -41,28 +42,19 @@ class Supervisor:
         self._board = Board()
         self._first_signal: int | None = None
         self._echo_ends = 0.0
+        self._passed_on: set[int] = set()  # the signals for the present child
+        self._has_worked = False  # a child has imported the module
+        self._pause_s = _FIRST_PAUSE_S
+        self._descendants = Descendants()
 
     def fork(self) -> Board:
         """Returns in each child, and never in the parent. Requires a process without threads and clients."""
         parent = os.getpid()
         mask = signal.pthread_sigmask(signal.SIG_BLOCK, _AWAITED)
         on_child = signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # an ignored SIGCHLD would drop the exit code
-        is_replacement, pause_s = False, 1
         while (child := os.fork()) != 0:
-            self._child = child
-            code = self._watch()
-            if code is None:
-                self._log.warning("replacing the process, because a function hangs")
-                is_replacement, pause_s = True, 1
-            elif is_replacement and code > 0 and self._board.phase == Phase.IMPORTING and not self._stops():
-                # The module has worked before, so an outage or a deploy is the likely cause.
-                self._log.error("the new process could not import the module; the next try is in %d s", pause_s)
-                if signal.sigtimedwait(self._stop_signals(), pause_s) is not None:
-                    _end_as(0)
-                pause_s = min(2 * pause_s, _LONGEST_PAUSE_S)
-            else:
-                _end_as(code)
-            self._board = Board(self._board.stops_at_hangup)
+            self._child, self._passed_on = child, set()
+            self._board = self._board_after(self._watch())
         _native.end_with_parent()
         if os.getppid() != parent:
             os._exit(1)
@@ -70,6 +62,40 @@ class Supervisor:
         signal.pthread_sigmask(signal.SIG_SETMASK, mask)
         importlib.invalidate_caches()
         return self._board
+
+    def _board_after(self, code: int | None) -> Board:
+        """Takes the result of _watch(). Returns when the next child should start, or ends this process."""
+        board, crashed_attempt = self._board, ""
+        self._has_worked = self._has_worked or board.phase != Phase.IMPORTING
+        if code is None:
+            self._log.warning("replacing the process, because a function hangs")
+            self._pause_s = _FIRST_PAUSE_S
+        elif not self._has_worked or self._stops() or board.exits or self._was_sent(-code):
+            _end_as(code)
+        else:
+            self._descendants.kill()
+            crashed_attempt = board.last_attempt or board.crashed_attempt
+            self._recover_from_crash(code)
+        return Board(board.stops_at_hangup, crashed_attempt)
+
+    def _was_sent(self, number: int) -> bool:
+        """Whether the command has got the signal. A signal for the whole group may end the child first."""
+        return number in self._passed_on or number in signal.sigpending()
+
+    def _recover_from_crash(self, code: int) -> None:
+        """A crash after a call needs no pause, because the attempts of the tasks limit such crashes."""
+        end = f"the exit code {code}" if code >= 0 else f"the signal {-code} ({signal.strsignal(-code)})"
+        if attempt := self._board.last_attempt:
+            message = "replacing the process, which has ended with %s; its running attempts fail; its last task was %r"
+            self._log.error(message, end, keys_of(attempt).task_id)
+            self._pause_s = _FIRST_PAUSE_S
+            return
+        # The module has worked before, so an outage or a deploy is the likely cause of a failed import.
+        failure = "could not import the module" if self._board.phase == Phase.IMPORTING else "has run no task"
+        self._log.error("the process %s, and has ended with %s; the next try is in %d s", failure, end, self._pause_s)
+        if signal.sigtimedwait(self._stop_signals(), self._pause_s) is not None:
+            _end_as(0)
+        self._pause_s = min(2 * self._pause_s, _LONGEST_PAUSE_S)
 
     def _stops(self) -> bool:
         return self._first_signal is not None or bool(self._board.stops)
@@ -102,7 +128,7 @@ class Supervisor:
         self._grace_ends = time.monotonic() + self._grace_s + _HEAD_START_S
 
     def _reap(self) -> int | None:
-        """Returns the child's code if it has ended. Also reaps the orphans that a container's first process gets."""
+        """Returns the child's code if it has ended. Also reaps the orphans that this process has adopted."""
         with contextlib.suppress(ChildProcessError):
             while (ended := os.waitpid(-1, os.WNOHANG))[0] != 0:
                 if ended[0] == self._child:
@@ -117,9 +143,10 @@ class Supervisor:
         number = arrived.si_signo
         if number in STOP_SIGNALS and self._first_signal is not None:
             if number != self._first_signal or time.monotonic() >= self._echo_ends:
-                self._kill_child(with_descendants=False)
+                self._kill_child()
                 _end_as(-number)
             return
+        self._passed_on.add(number)
         is_stop = number in self._stop_signals()
         if is_stop and self._first_signal is None:
             self._first_signal, self._echo_ends = number, time.monotonic() + _ECHO_S
@@ -132,47 +159,25 @@ class Supervisor:
         if self._board.phase < Phase.HANGS:
             self._log.warning("the GIL, the event loop or its pool of threads is blocked beyond the end of an attempt")
         has_failed, stops = self._board.phase == Phase.HANGS_AFTER_ERROR, self._stops()
-        self._kill_child(with_descendants=True)
+        self._kill_child()
+        self._descendants.kill()
         if not has_failed and not stops and signal.sigtimedwait(self._stop_signals(), 0) is None:
             return None
         self._log.warning("the worker has stopped without the functions that hang")
         return 1 if has_failed else 0
 
-    def _kill_child(self, *, with_descendants: bool) -> None:
-        """The program of a hanging call would run beside the next attempt, and each replacement would add a pool."""
+    def _kill_child(self) -> None:
         self._board.must_leave = True
         limit = time.monotonic() + _LEAVE_S
         while self._board.phase != Phase.IMPORTING and not self._board.has_left and time.monotonic() < limit:
             if self._reap() is not None:
                 return
             time.sleep(0.01)
-        os.kill(self._child, signal.SIGSTOP)  # so that it starts no further process
-        doomed = _descendants_of(self._child) if with_descendants else set()
-        for process in (*doomed, self._child):
-            with contextlib.suppress(OSError):
-                os.kill(process, signal.SIGKILL)
+        os.kill(self._child, signal.SIGKILL)
         # A killed process that waits for a disk may take any time.
         limit = time.monotonic() + _LEAVE_S
         while self._reap() is None and time.monotonic() < limit:
             time.sleep(0.01)
-
-
-def _descendants_of(root: int) -> set[int]:
-    """Leaves out daemons, which have a session of their own.
-
-    A process group of the child would spare this search, but would hide the child from the terminal and from killpg().
-    """
-    children: dict[int, set[int]] = {}
-    for folder in pathlib.Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError, ValueError):  # the process has ended
-            _state, parent, _group, session, *_ = (folder / "stat").read_bytes().rpartition(b")")[2].split()
-            if int(session) == os.getsid(0):
-                children.setdefault(int(parent), set()).add(int(folder.name))
-    found, pending = set(), children.pop(root, set())
-    while pending:
-        found.add(process := pending.pop())
-        pending |= children.pop(process, set())
-    return found
 
 
 def _end_as(code: int) -> NoReturn:

@@ -20,6 +20,8 @@ from witan.keys import Transaction
 _SIGNAL_SPREAD_S = 2
 # The return codes of a program that a supervisor has ended, and of a shell around that program.
 _STOPPED_CODES = {code for number in (signal.SIGTERM, signal.SIGINT) for code in (-number, 128 + number)}
+_FAILURE = "attempt %d of the task %r has failed: %s"
+_LONGEST_RESULT = 1 << 20  # bytes; kMaxData of src/recipes/tasks/records.h
 
 
 class Task(Holding[Mode]):
@@ -38,6 +40,8 @@ class Task(Holding[Mode]):
         self.attempt: int = native.attempt()
         self.generation: int = native.generation()
         self._completes_itself = False
+        self._has_committed = False  # a transaction of completion()
+        self._has_seen_end = False  # the handler has read a `remaining` of 0
         self._cancel_at_stop = cancel_at_stop
         self._runs_on_thread = False  # a cancellation would leave the thread running
 
@@ -45,9 +49,41 @@ class Task(Holding[Mode]):
         """Returns a transaction that ends the task, so that its changes happen exactly once. It must be committed."""
         check_completion(self.id)
         self._completes_itself = True
-        return Transaction(self, self._inner.completion(result))
+        return Transaction(self, self._inner.completion(result), self._note_commit)
+
+    def keep_result(self) -> None:
+        """Lets the result count after an outage of the cluster, although the handler has seen `stop` or no time left.
+
+        Such a handler may have returned early, so its result is otherwise dropped. Call this when the work is complete.
+        """
+        self._inner.keep_result()
+
+    @property
+    def remaining(self) -> float:
+        """The seconds for which the attempt is certain to be held."""
+        seconds = super().remaining
+        self._has_seen_end = self._has_seen_end or seconds == 0
+        return seconds
+
+    def _note_commit(self) -> None:
+        self._has_committed = True
 
     async def _run(self, handler: Callable[..., Any], *more: object) -> Data:
+        """Returns the result of the attempt, or raises its error. Logs a line if the attempt fails."""
+        try:
+            return await self._outcome_of(handler, *more)
+        except errors.Retry as retry:
+            self._log_failure(str(retry))
+            raise
+        except BaseException as error:
+            if not is_cancellation(error) and not isinstance(error, GeneratorExit | KeyboardInterrupt):
+                log.error(_FAILURE, self.attempt, self.id, type(error).__name__, exc_info=True)
+            raise
+
+    def _log_failure(self, reason: str) -> None:
+        log.warning(_FAILURE, self.attempt, self.id, reason)
+
+    async def _outcome_of(self, handler: Callable[..., Any], *more: object) -> Data:
         """Calls the handler, and turns each way in which the handler can end into the outcome of the attempt."""
         try:
             with CancelledAfter(self.stop, f"the task {self.id!r}", self._may_cancel):
@@ -64,6 +100,7 @@ class Task(Holding[Mode]):
             raise
         except asyncio.CancelledError as error:
             if is_cancellation(error):
+                self._log_unfinished()
                 self._release()
             raise
         finally:
@@ -73,16 +110,34 @@ class Task(Holding[Mode]):
         """A completion and a release also set `stop`. After the stop of the worker, the result is still welcome."""
         if self._completes_itself or self._expects_end or self._runs_on_thread:
             return False
-        return self._cancel_at_stop or self.remaining == 0
+        return self._cancel_at_stop or super().remaining == 0
 
     async def _accept(self, result: Any) -> Data:
+        is_complete = not self.stop._was_seen and not self._has_seen_end
+        self._log_unfinished(is_complete)
         if self._completes_itself:
             return b""
         if result is None and self.stop._was_seen:
             self._release()
-        elif self._object is not None and self.remaining == 0:
-            log.warning("the task %r has timed out, was cancelled or is lost, so its result is dropped", self.id)
+        elif is_complete and self._object is not None:
+            self.keep_result()
+        # The work is done, and another attempt would end with the same errors.
         try:
-            return await body_of(result)
-        except TypeError as error:  # the work is done, and another attempt would end in the same way
+            body = await body_of(result)
+        except TypeError as error:
             raise errors.InvalidError(f"TypeError: {error}") from None
+        size = len(body.encode("utf-8", "replace")) if isinstance(body, str) else memoryview(body).nbytes
+        if size > _LONGEST_RESULT:
+            raise errors.InvalidError(f"the result has {size} bytes, and the limit is {_LONGEST_RESULT}")
+        return body
+
+    def _log_unfinished(self, is_complete: bool = False) -> None:
+        """Logs the failures that raise no exception."""
+        if self._object is None or self._has_committed:
+            return
+        if self._completes_itself:
+            self._log_failure("the handler has ended without a confirmed commit of its completion()")
+        elif self.remaining == 0 and is_complete and self._inner.time_left() > 0:
+            log.warning("the task %r was cancelled or is lost, so its result counts only after an outage", self.id)
+        elif self.remaining == 0:
+            self._log_failure("the attempt has timed out, was cancelled or is lost")

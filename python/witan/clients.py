@@ -23,6 +23,7 @@ from witan.streams import Stream
 from witan.tasks import TaskQueue
 
 Made = TypeVar("Made", bound=Handle[Any])
+_UNMADE = object()  # in place of the native object of a postponed Handle
 
 
 class BaseClient(Handle[Mode]):
@@ -44,8 +45,8 @@ class BaseClient(Handle[Mode]):
 
         `timeout` limits each request with its retries. TLS is used with "https://" or one of the files, which are PEM.
 
-        With `keep_trying`, long-lived objects wait and log the reason while no server answers, a quota is full, a right
-        is missing or the credentials are rejected. Single calls still raise, and a lost lock stays lost.
+        Long-lived objects that have started wait and log the reason while no server answers, a quota is full, a right is
+        missing or the credentials are rejected. With `keep_trying`, they also do so at their start.
         """
         if password is not None and not user:
             raise errors.InvalidError("a password needs a user")
@@ -57,11 +58,16 @@ class BaseClient(Handle[Mode]):
     def from_context(cls, context: File = None, *, keep_trying: bool = False) -> Self:
         """Connects with a context: a file, or a name of `witan context list`. None: WITAN_CONTEXT, or the selected one.
 
-        Raises NotFoundError without such a name or selection, and InvalidError for a damaged file.
+        If the context is unusable, each use of the client reads the context again. The use raises IoError without such
+        a file, name or selection, and InvalidError for a damaged file. queue() and its task() need no context.
         """
         client = cls.__new__(cls)
         [reference] = paths_of(context)
-        client._connect(_contexts.connector(reference, keep_trying), keep_trying)
+        try:
+            client._connect(_contexts.connector(reference, keep_trying), keep_trying)
+        except errors.Error:
+            client._object = _UNMADE
+            client._postpone()
         return client
 
     def _connect(self, make: Callable[[Any], Any], keep_trying: bool) -> None:
@@ -172,10 +178,10 @@ class BaseClient(Handle[Mode]):
         cache: Cache[Mode] = self._make(Cache, prefix, lambda client: _native.Cache.make(client, prefix))
         return await cache._ready(timeout)
 
-    def session(self, ttl: Duration = 10, *, raise_on_loss: bool = False) -> Session[Mode]:
+    def session(self, ttl: Duration = 10, *, raise_on_loss: bool = True) -> Session[Mode]:
         """Takes a lease in the background. Others wait for `ttl` after this program has died.
 
-        With `raise_on_loss`, the `with` block of a lost lock or a failed round ends with an error, besides the warning.
+        The `with` block of a lost lock or a failed round ends with an error. Without `raise_on_loss`, it only warns.
         """
         return Session(self, ttl, raise_on_loss)
 
@@ -190,7 +196,9 @@ class BaseClient(Handle[Mode]):
         return self._make(Group, name, lambda client: _native.Group.observe(client, name))
 
     def queue(self, name: str) -> TaskQueue[Mode]:
-        """Names a queue. Each of its workers takes a session with the default TTL."""
+        """Names a queue. Each of its workers has a lease with the default TTL."""
+        if self._object is _UNMADE:  # tests and type checkers import a module of tasks without its context
+            return TaskQueue(self, _UNMADE, name)._about(name)._postpone()
         return TaskQueue(self, _native.TaskQueue.of_client(self._inner, name), name)._about(name)
 
     def config_admin(self, name: str) -> ConfigAdmin[Mode]:
@@ -225,11 +233,11 @@ class BaseClient(Handle[Mode]):
         `keep_trying`, the call also returns after `timeout`, and picks raise an error until there is a view.
         """
         policy = (None if guard is None else encode(ServiceGuard, guard), *paths_of(cache_file), weighted)
-        options, others = (encode(Balance, balance), zone, quarantine), tuple(fallbacks)
+        options, others = (encode(Balance, balance), zone, quarantine, *policy), tuple(fallbacks)
 
         def make(client: Any) -> Any:
             self._registry = self._registry or _native.Registry.make(client)
-            return self._registry.follow(name, options, policy, map(inner_of, others))
+            return _native.Service.make(self._registry, name, options, map(inner_of, others))
 
         service: Service[Mode] = self._make(Service, name, make)
         return await service._ready(timeout)

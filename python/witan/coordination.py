@@ -30,6 +30,9 @@ class Barrier(Handle[Mode]):
         """Waits until the barrier is open."""
         await self._result(self._inner.wait(timeout))
 
+    async def _begin(self) -> None:
+        raise TypeError("a Barrier only names a barrier; use `with barrier.hold()`, or call wait()")
+
 
 class Round(Holding[Mode]):
     """This program's part in a round of a double barrier.
@@ -115,6 +118,9 @@ class Election(Handle[Mode]):
             return [None if isinstance(raw, errors.NotFoundError) else decode(Leader, checked(raw))]
 
         return Stream(self, lambda _: self._inner.observe(), events_of)
+
+    async def _begin(self) -> None:
+        raise TypeError("an Election only names an election; use `with election.campaign()` to become the leader")
 
 
 class Counter(Handle[Mode]):

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import functools
-import inspect
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Generic, ParamSpec, Protocol, Self, TypedDict, TypeVar, Unpack, overload
 
@@ -13,7 +12,8 @@ from witan import errors
 from witan._codec import Duration, delay_of
 from witan._direct_calls import call_directly
 from witan._function_calls import Call, decode_call, decode_result, encode_call, with_tags
-from witan._handlers import log, result_of
+from witan._function_options import DeclaredOptions
+from witan._handlers import log, result_of, signature_of
 from witan._modes import Mode
 from witan._operations import InMode, operation
 from witan.task_records import Overlap, TaskId, TaskInfo, TaskSpec, ids_of
@@ -94,13 +94,17 @@ def _failure_of(task: TaskInfo) -> errors.TaskFailedError:
 class TaskFunction(InMode[Mode], Generic[P, Returned, R, Mode]):
     """The result of @queue.task. A plain call still runs the function here and now. Tasks refer to its `name`."""
 
-    def __init__(self, queue: TaskQueue[Mode], function: Callable[P, Returned], name: str, spec: TaskSpec) -> None:
+    def __init__(
+        self, queue: TaskQueue[Mode], function: Callable[P, Returned], name: str, spec: TaskSpec, own: DeclaredOptions
+    ) -> None:
         functools.update_wrapper(self, function, updated=())
         # With these, inspect.iscoroutinefunction() answers as for the function.
         functools.update_wrapper(self, function, ("__code__", "__defaults__", "__kwdefaults__"), ())
         self._mode = queue._mode
         self._queue: Any = queue
-        self._function, self._signature, self._spec = function, inspect.signature(function, follow_wrapped=False), spec
+        self._function, self._signature, self._spec = function, signature_of(function), spec
+        self._declared = own
+        self._chosen: frozenset[str] = frozenset()  # the names that options() has got
         self.name = name
 
     def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> Returned:
@@ -116,15 +120,17 @@ class TaskFunction(InMode[Mode], Generic[P, Returned, R, Mode]):
     def options(
         self, *, id: str = "", delay: Duration = 0, after: Sequence[TaskId] = (), **options: Unpack[FunctionOptions]
     ) -> Self:
-        """Returns a copy whose tasks have these options of TaskQueue.submit()."""
+        """Returns a copy whose tasks have these options of TaskQueue.submit(), in place of those of the function."""
         old = self._spec
         spec = dataclasses.replace(
             old, id=id or old.id, delay=delay_of(delay or old.delay), after=ids_of(after or old.after), **options
         )
-        return type(self)(self._queue, self._function, self.name, spec)
+        changed = object.__new__(type(self))  # copy.copy() would return this object, because of __reduce__()
+        vars(changed).update(vars(self), _spec=spec, _chosen=self._chosen.union(options))
+        return changed
 
     def spec(self, /, *args: P.args, **kwargs: P.kwargs) -> TaskSpec:
-        """Returns the task for a call, for TaskQueue.submit_all(). Raises TypeError as submit() does."""
+        """Returns the task for a call, for the queue's submit_all() or schedule(). Raises as submit() does."""
         return self._spec_of(args, kwargs)
 
     def by_id(self, id: str) -> TaskResult[R, Mode]:
@@ -151,7 +157,8 @@ class TaskFunction(InMode[Mode], Generic[P, Returned, R, Mode]):
 
     def _spec_of(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskSpec:
         self._signature.bind(*args, **kwargs)
-        data = encode_call(Call(self.name, list(args), dict(kwargs)))
+        keep = self._declared.to_keep(self._spec, self._chosen)
+        data = encode_call(Call(self.name, list(args), dict(kwargs), keep))
         return dataclasses.replace(self._spec, data=data, tags=with_tags(self._spec.tags, [self.name]))
 
     def __reduce__(self) -> str:

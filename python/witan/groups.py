@@ -34,7 +34,7 @@ class GroupView(Generic[Mode]):
 
 
 class Group(Handle[Mode]):
-    """A member that loses its lease joins again by itself. A withdrawn right is final without `keep_trying`."""
+    """A member that loses its lease joins again by itself."""
 
     _has_warned = False
 

@@ -16,6 +16,9 @@ from witan._operations import operation
 from witan.keys import Transaction
 
 OnLoss = TypeVar("OnLoss", bound=Callable[[], object])
+# The holdings that are neither released nor lost. A set in the Session would form a cycle, which the garbage collector
+# would release at an arbitrary time if the program keeps no reference to that Session.
+_held: set[Holding[Any]] = set()
 
 
 class Stop(Handle[Mode]):
@@ -45,7 +48,7 @@ class Stop(Handle[Mode]):
 
 
 class Holding(Handle[Mode]):
-    """Is held until its release or the loss of the lease, which sets `stop`.
+    """Is held until its release or the loss of the lease, which sets `stop`. Dropping the object releases nothing.
 
     A paused program can miss the loss. So write through transaction(), or send `fencing_token` to a system that rejects
     lower tokens than it has seen. `key` exists in the cluster as long as this is held.
@@ -59,6 +62,8 @@ class Holding(Handle[Mode]):
         self._loss = Once()
         self._expects_end = False  # the program itself ends the holding, so the stop is no loss
         if self._may_hold:
+            if self._object is not None:  # the owner may have been closed during the wait
+                _held.add(self)
             self._watch = self._client._notify("of_stop", native.stop_token(), self._check_for_loss)
 
     @property
@@ -94,6 +99,7 @@ class Holding(Handle[Mode]):
     def _release(self) -> None:
         self._check_for_loss()
         self._expects_end, self._watch = True, None
+        _held.discard(self)
         if (native := self._object) is not None:
             native.release()
         super()._close()
@@ -105,7 +111,10 @@ class Holding(Handle[Mode]):
 
     def _check_for_loss(self) -> None:
         """Reads `_expects_end` last, because another thread sets that flag before it releases."""
-        if self._may_hold and self.remaining == 0 and not self._expects_end and not self._is_inherited:
+        if not self._may_hold or self.remaining > 0 or self._is_inherited:
+            return
+        _held.discard(self)
+        if not self._expects_end:
             self._loss.happen(write_log=self._log_loss)
 
     def _log_loss(self) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Self
 
@@ -67,8 +68,9 @@ class Transaction(Handle[Mode]):
 
     _may_hold = False
 
-    def __init__(self, owner: Handle[Mode], native: Any) -> None:
+    def __init__(self, owner: Handle[Mode], native: Any, on_commit: Callable[[], None] = lambda: None) -> None:
         super().__init__(owner, native)
+        self._on_commit = on_commit
         self._keys: dict[str, None] = {}  # an ordered set, for errors
 
     def _with_key(self, key: Data) -> Self:
@@ -113,7 +115,9 @@ class Transaction(Handle[Mode]):
     @operation
     async def commit(self) -> int:
         """Returns the revision. Raises RefusedError if a condition fails, and LostError if the holding is lost."""
-        return int(await self._result(self._inner.commit(), about=list(self._keys) or None))
+        revision = int(await self._result(self._inner.commit(), about=list(self._keys) or None))
+        self._on_commit()
+        return revision
 
     def _closed(self) -> errors.Error:
         owner = self._owner

@@ -1,6 +1,7 @@
 """Participant: a program that serves the partitions of a placement."""
 
 import contextlib
+import functools
 import inspect
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -90,10 +91,10 @@ class Participant(Handle[Mode]):
             def start(handlers: Handlers) -> Run:
                 started = _native.Channel.make()
                 changes = handlers.serve(handler, change)
-                inner = self._inner.with_start_notice(started).with_versions(handlers.decoding(version, int))
                 if storage is None:
-                    return Run(inner.run(None, changes), started)
-                return Run(inner.run_with_data(None, changes, (storage,)), started)
+                    return Run(self._inner.run(None, changes, (started,)), started)
+                data = (storage, handlers.decoding(version, int))
+                return Run(self._inner.run_with_data(None, changes, data, (started,)), started)
 
             return Runner(self, "the participant", start)
 
@@ -144,10 +145,10 @@ class Participant(Handle[Mode]):
                     return await Task(self._mode, native_task, cancel_at_stop)._run(handler, role)
 
             def start(handlers: Handlers) -> Run:
-                attempts, options = handlers.serve(handler, attempt), (capacity, tags, "", grace, None)
-                return expect(TaskQueue, queue)._work(
-                    lambda native: self._inner.work(native, None, attempts, options), spare_threads, on_hang
-                )
+                attempts = handlers.serve(handler, attempt, logs_itself=True)
+                options = (capacity, tags, "", grace, None)
+                work = functools.partial(self._inner.work, expect(TaskQueue, queue)._inner, None, attempts)
+                return queue._work(work, options, spare_threads, on_hang)
 
             return Runner(self, "the worker of the participant", start)
 

@@ -42,6 +42,7 @@ class Instance:
     node: str = ""
     id: str = ""
     health: Health = "passing"
+    weight: int = 1
 
     @property
     def endpoint(self) -> str:

@@ -4,7 +4,7 @@ import asyncio
 import os
 import time
 from collections.abc import Callable
-from typing import Any, NamedTuple, Self, TypeVar
+from typing import NamedTuple, Self, TypeVar
 
 from witan import _native, errors
 from witan._bells import LoopBell
@@ -25,7 +25,6 @@ class Run(NamedTuple):
 
     outcome: _native.Channel
     started: _native.Channel  # gets a value when the cluster has accepted the Runner; else ends, or gets an error
-    own_session: Any = None  # made for this run alone, so the Runner logs its losses in place of a Session
 
 
 class Runner(Handle[Mode]):
@@ -48,12 +47,11 @@ class Runner(Handle[Mode]):
         self._stops = False
         self._is_in_block = False
         self._end = Once()
-        self._watch: Any = None  # of the losses of Run.own_session
         self._guard: asyncio.Task[None] | None = None  # during `async with`
 
     @operation
     async def run(self) -> None:
-        """Returns after stop(). Raises the error that ends the work earlier, such as RefusedError without a right."""
+        """Returns after stop(). Raises the error that ends the work earlier, such as a RefusedError at the start."""
         self._start()
         try:
             await self._has_ended(None)
@@ -121,9 +119,6 @@ class Runner(Handle[Mode]):
             run: Run = self._inner(handlers)
         self._outcome = run.outcome
         self._process = os.getpid()  # a Runner from before a fork belongs to the process that starts it
-        # The subscription to losses lasts while `_watch` holds it. The channel itself holds the notice of its end.
-        if run.own_session is not None:
-            self._watch = self._client._notify("of_losses", run.own_session, self._report_loss)
         self._client._notify("of_end", run.outcome, self._report_end)
         if isinstance(self._mode, Async):
             LoopBell.current().runners.add(self)  # stops the Runner when the event loop is closed
@@ -152,11 +147,7 @@ class Runner(Handle[Mode]):
         news = self._outcome and complete(Blocking().read(self._outcome, 0, peeks=True))
         return news[0] if news else None
 
-    def _report_loss(self) -> None:
-        log.warning("%s has lost its lease with its running tasks, and joins again", self._name)
-
     def _report_end(self) -> None:
-        self._watch = None
         error = self._error()
         self._end.happen(error, write_log=lambda: self._log_end(error))
 

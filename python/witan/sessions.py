@@ -1,11 +1,12 @@
 """Session: a lease, and the recipes that need one."""
 
+import dataclasses
 import os
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 
 from witan import _native
-from witan._codec import Data, Duration, encode
+from witan._codec import Data, Duration, encode, expect
 from witan._config_source import ConfigSource, Following
 from witan._endings import Ending
 from witan._handle import Handle
@@ -118,7 +119,7 @@ class Session(Handle[Mode]):
         return Counter(self, _native.Counter.make(self._inner, key))._about(key)
 
     def queue(self, name: str) -> TaskQueue[Mode]:
-        """Names a queue whose workers use this session."""
+        """Names a queue whose workers have the TTL of this session, and end with it."""
         return TaskQueue(self, _native.TaskQueue.make(self._inner, name), name)._about(name)
 
     def messenger(
@@ -126,7 +127,7 @@ class Session(Handle[Mode]):
         group: str,
         *,
         id: str = "",
-        listen: str = "127.0.0.1:0",
+        listen: str = "",
         advertise: str = "",
         data: Data = b"",
         concurrency: int = 8,
@@ -135,12 +136,15 @@ class Session(Handle[Mode]):
         cert: File = None,
         key: File = None,
         crl: File = None,
+        insecure: bool = False,
     ) -> Messenger[Mode]:
         """Follows a group. Of each method, `concurrency` calls run at once, and `queue_bytes` wait.
 
-        Without the files for TLS, everyone who reaches the port can call.
+        By default, a member listens on this machine's address towards the cluster. On a secured cluster, calls are
+        encrypted, and only programs that may read the group can call. With `insecure`, everybody can, in plain text.
         """
-        options = (id, listen, advertise, data, concurrency, queue_bytes, paths_of(cacert, cert, key, crl))
+        tls = paths_of(cacert, cert, key, crl)
+        options = (id, listen, advertise, data, concurrency, queue_bytes, tls, insecure)
         return Messenger(self, _native.Messenger.make(self._inner, group, options))._about(group)
 
     @opening
@@ -155,31 +159,37 @@ class Session(Handle[Mode]):
         parse_timeout: Duration = 10,
         timeout: Duration | None = 30,
         follow_in_children: bool = False,
+        observe: bool = False,
     ) -> Config[T, Mode]:
         """Follows a configuration, and waits for a version: from the servers, the cache file, or the fallback.
 
         The parser runs on a thread, and also gets versions that are never activated. It rejects one by an exception.
         After an OSError it is asked again. A forked child follows from its first use of the Config on, and with
-        `follow_in_children` from the fork on. Raises InvalidError if the parser rejects the fallback.
+        `follow_in_children` from the fork on. Raises InvalidError if the parser rejects the fallback, and RefusedError
+        without the right to answer pushes. With `observe`, pushes do not ask the program, which then only reads.
         With `keep_trying`, the call also returns without a version after `timeout`.
         """
         [file] = paths_of(cache_file)
-        source = ConfigSource(name, parser, file, fallback, program, parse_timeout, self._ttl, follow_in_children)
-        following = Following(source)
+        following = Following(
+            ConfigSource(name, parser, file, fallback, program, parse_timeout, self._ttl, follow_in_children, observe)
+        )
         with Handlers(Blocking()) as handlers:
             config = Config(self, await self._result(following.start(handlers, self._inner)), following)
         return await config._about(name)._ready(timeout)
 
     @opening
     async def register(
-        self, service: str, instance: Instance, probe: Probe | None = None, *, weight: int = 1
+        self, service: str, instance: Instance, probe: Probe | None = None, *, weight: int | None = None
     ) -> Registration[Mode]:
         """Waits until the cluster has the instance. With a probe, it is critical until the first success.
 
+        `weight` replaces that of the instance.
         With `keep_trying`, also returns after a refusal or the client's timeout, and registers as soon as it can.
         """
-        records = encode(Instance, instance), weight, encode(Probe, probe or Probe("none"))
-        registration = Registration(self, _native.register(self._inner, service, *records))
+        if weight is not None:
+            instance = dataclasses.replace(expect(Instance, instance), weight=weight)
+        records = encode(Instance, instance), encode(Probe, probe or Probe("none"))
+        registration = Registration(self, _native.Registration.make(self._inner, service, *records))
         return await registration._about(service)._ready(timeout=0)
 
     def participant(
@@ -205,6 +215,6 @@ class Session(Handle[Mode]):
         with Handlers(self._mode) as handlers, Handlers(Blocking()) as notices:
             control = ("", handlers.decoding(planner, PlanRequest), None)
             on_notice = notices.decoding(log.info, str)
-            options = (id, zone, address, weight, capacity, tags, hand_over, controls, control, on_notice)
-            native = _native.Participant.make(self._inner, placement, options)
-            return Participant(self, native.with_capacities(encode(dict[str, int], capacities or {})))._about(placement)
+            amounts = encode(dict[str, int], capacities or {})
+            options = (id, zone, address, weight, capacity, tags, hand_over, controls, control, on_notice, amounts)
+            return Participant(self, _native.Participant.make(self._inner, placement, options))._about(placement)

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import builtins
+import functools
 import dataclasses
 from collections.abc import Callable, Coroutine, Iterable, Sequence
 from typing import Any, ParamSpec, TypeVar, Unpack, overload
 
 from witan import _function_calls, _native, errors
 from witan._codec import Data, Duration, decode, delay_of, encode, expect
+from witan._function_options import DeclaredOptions
 from witan._function_workers import Functions, current_task
 from witan._handle import Handle, checked
 from witan._handlers import Handlers, Returns, check_handler, log
@@ -36,7 +38,6 @@ from witan.task_records import (
 
 P = ParamSpec("P")
 R = TypeVar("R")
-_OWN_TTL_S = 10  # the default of a session
 TaskRule = Callable[[TaskInfo, list[WorkerInfo]], Returns[int | None]]
 OnHang = Callable[[errors.Error | None], object]
 
@@ -63,12 +64,15 @@ class TaskQueue(Handle[Mode]):
         """A decorator, with or without options, that makes a TaskFunction. Arguments and result travel as JSON.
 
         Tasks refer to the function by `name`, which is "module.function" by default. Raises ExistsError if another
-        function has the name, and InvalidError above 97 bytes.
+        function has the name, and InvalidError above 97 bytes or for a wrong option. The options also apply to the
+        tasks of other producers, as far as these tasks have the defaults of submit().
         """
 
         def decorate(function: Callable[..., Any]) -> Any:
             check_handler(self._mode, function)
-            return TaskFunction(self, function, self._functions.add(function, name), TaskSpec(**options))
+            spec = TaskSpec(**options)
+            declared = DeclaredOptions(spec)
+            return TaskFunction(self, function, self._functions.add(function, name, declared), spec, declared)
 
         return decorate if function is None else decorate(function)
 
@@ -78,7 +82,7 @@ class TaskQueue(Handle[Mode]):
         capacity: int = 1,
         tags: Sequence[str] = (),
         name: str = "",
-        grace: Duration = 20,
+        grace: Duration = 0,
         spare_threads: int = 0,
         on_hang: OnHang | None = None,
     ) -> Runner[Mode]:
@@ -97,7 +101,7 @@ class TaskQueue(Handle[Mode]):
             spare_threads=spare_threads,
             on_hang=on_hang,
         )
-        return worker(self._functions.handler(self._mode))
+        return worker(self._functions.handler(self._client))
 
     def current_task(self) -> Task[Mode]:
         """Within a function of task(): returns its attempt. Raises NotFoundError unless a worker has called it."""
@@ -178,26 +182,22 @@ class TaskQueue(Handle[Mode]):
 
             def start(handlers: Handlers) -> Run:
                 options = (capacity, tags, name, grace, handlers.decoding(rule, TaskInfo, list[WorkerInfo]))
-                attempts = handlers.serve(handler, attempt)
-                return self._work(lambda native: native.work(None, attempts, options), spare_threads, on_hang)
+                attempts = handlers.serve(handler, attempt, logs_itself=True)
+                work = functools.partial(self._inner.work, None, attempts)
+                return self._work(work, options, spare_threads, on_hang)
 
             return Runner(self, f"the worker of {self.name!r}", start)
 
         return decorate
 
-    def _work(self, work: Callable[[Any], _native.Channel], spares: int = 0, on_hang: OnHang | None = None) -> Run:
-        """Calls `work` with a native queue. The worker takes a session unless the queue has one of this process."""
-        native, started, session = self._inner, _native.Channel.make(), None
-        try:
-            if self._owner is self._client or expect(Handle, self._owner)._is_inherited:
-                session = _native.Session.make(self._client._inner, _OWN_TTL_S)
-                native = _native.TaskQueue.make(session, self.name)
-            with Handlers(Blocking()) as handlers:  # a handler that hangs may block the event loop
-                native = native.with_spare_threads(spares).with_hang_handler(handlers.decoding(on_hang, errors.Error))
-                native = native.with_patient_stop() if self._has_patient_stop else native
-                return Run(work(native.with_start_notice(started)), started, session)
-        finally:
-            del native, session  # a traceback must not keep the lease
+    def _work(
+        self, work: Callable[[Any], _native.Channel], options: tuple[object, ...], spares: int, on_hang: OnHang | None
+    ) -> Run:
+        """Calls `work` with the fields of WorkOptions, of which `options` has those up to the rule."""
+        started = _native.Channel.make()
+        with Handlers(Blocking()) as handlers:  # a handler that hangs may block the event loop
+            hangs = handlers.decoding(on_hang, errors.Error)
+            return Run(work((*options, spares, hangs, self._has_patient_stop, started)), started)
 
     @operation
     async def get(self, id: TaskId) -> TaskInfo | None:
@@ -265,14 +265,14 @@ class TaskQueue(Handle[Mode]):
         overlap: Overlap = "allow",
     ) -> None:
         """Creates or replaces a schedule, which makes the task at each tick of either `every` or `cron`."""
-        schedule = (name, every, cron, encode(TaskSpec, task or TaskSpec()))
-        await self._result(self._inner.set_schedule(schedule, (time_zone, encode(Overlap, overlap))))
+        schedule = (name, every, cron, encode(TaskSpec, task or TaskSpec()), time_zone, encode(Overlap, overlap))
+        await self._result(self._inner.schedule(schedule))
 
     @operation
     async def schedules(self) -> builtins.list[TaskSchedule]:
         """Reads the schedules in the order of their names."""
         found = await self._result(self._inner.schedules())
-        return [decode(TaskSchedule, (*schedule, *options, error)) for schedule, options, error in found]
+        return [decode(TaskSchedule, (*schedule, error)) for schedule, error in found]
 
     @operation
     async def unschedule(self, name: str) -> None:
