@@ -86,7 +86,7 @@ def add_recipes(server: Any, folder: pathlib.Path, stack: contextlib.ExitStack) 
         return stack.enter_context(harness.RunningProcess(argv, interactive=False))
 
     (folder / "settings").write_text("1")
-    run("config", "push", "/configuration", str(folder / "settings")).wait()
+    run("config", "push", "--create", "/configuration", str(folder / "settings")).wait()
     run("placement", "create", "/placement", "--partitions", "256", "--replicas", "2").wait()
     for name in "abc":
         run("placement", "join", "/placement", "--id", name, program=("--", "true"))

@@ -15,7 +15,6 @@
 #include <thread>
 #include <utility>
 
-#include "keep_trying.h"
 #include "stop_on_signals.h"
 
 using namespace std::chrono_literals;
@@ -38,7 +37,6 @@ int main(int argc, char** argv) {
   }
   const std::stop_token stop = stop_on_signals();
   const witan::Client client(argv[1]);
-  const witan::Watch troubles = keep_trying_and_log(client);
   const witan::Cache config(client, "/config/");
   if (const auto ready = config.wait_for(0, stop); !ready) {
     std::cerr << ready.error().message << '\n';

@@ -12,7 +12,6 @@
 #include <mutex>
 #include <string>
 
-#include "keep_trying.h"
 #include "stop_on_signals.h"
 
 using namespace std::chrono_literals;
@@ -50,7 +49,6 @@ int main(int argc, char** argv) {
   if (argc < 3) return std::cerr << "usage: messages ENDPOINTS (--id ID | --reset | WORD...)\n", 2;
   const bool member = argc == 4 && argv[2] == std::string("--id");
   const witan::Client client(argv[1]);
-  const witan::Watch troubles = keep_trying_and_log(client);
   const witan::Messenger node(witan::Session(client), "/groups/words", {.id = member ? argv[3] : ""});
   if (member) return serve(node, stop_on_signals());
   if (argv[2] == std::string("--reset")) return node.broadcast("reset", "") ? 0 : 1;

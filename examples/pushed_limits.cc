@@ -14,7 +14,6 @@
 #include <string>
 #include <thread>
 
-#include "keep_trying.h"
 #include "stop_on_signals.h"
 
 using namespace std::chrono_literals;
@@ -49,7 +48,6 @@ int main(int argc, char** argv) {
   }
   const std::stop_token stop = stop_on_signals();
   const witan::Client client(argv[1]);
-  const witan::Watch troubles = keep_trying_and_log(client);
   const witan::Config<Limits> limits(client, "/config/limits", parse_limits,
                                      {.cache_file = argv[2], .fallback = "jobs-per-second 10"}, announce);
   if (const auto ready = limits.wait_ready({2s, stop}); !ready) {

@@ -11,7 +11,6 @@
 #include <string>
 #include <thread>
 
-#include "keep_trying.h"
 #include "stop_on_signals.h"
 
 using namespace std::chrono_literals;
@@ -44,7 +43,6 @@ int main(int argc, char** argv) {
   const std::stop_token stop = stop_on_signals();
   const std::string name = argv[2];
   const witan::Client client(argv[1]);
-  const witan::Watch troubles = keep_trying_and_log(client);
   const witan::Session session(client, 3s);
   const witan::Election election(session, "/scheduler/leader");
   const auto ended = election.run(name, stop, [&](witan::Leadership& lead) { schedule(client, lead, name); });

@@ -11,7 +11,6 @@
 #include <witan/data_versions.h>
 #include <witan/participant.h>
 #include <witan/router.h>
-#include <witan/troubles.h>
 
 #include <deque>
 #include <filesystem>
@@ -26,7 +25,6 @@
 #include <tuple>
 
 #include "counter_file.h"
-#include "keep_trying.h"
 #include "stop_on_signals.h"
 
 using namespace std::chrono_literals;
@@ -344,7 +342,6 @@ Result<witan::Client> connect(const Options& options) {
 
 Result<> run_participant(const witan::Client& client, const Options& options) {
   const std::stop_token stop = stop_on_signals();
-  const witan::Watch troubles = keep_trying_and_log(client);
   const witan::Placement placement(client, kPlacement);
   const Result<> ensured = ensure_placement(client, placement, stop);
   if (!ensured) return ensured.error();
@@ -370,16 +367,15 @@ Result<> run_participant(const witan::Client& client, const Options& options) {
   if (joined) {
     const auto on_transition = [&](witan::DataTransition& t) { return replicas[t.partition()].change_state(t); };
     const auto read_version = [&](int partition) { return replicas[partition].version(); };
-    ended = witan::with_versions(me, read_version).run_with_data(stop, on_transition, {.storage = host.storage});
+    ended = me.run_with_data(stop, on_transition, {.storage = host.storage, .read_version = read_version});
   } else if (!stop.stop_requested()) {
     ended = joined.error();
   }
-  messenger.leave(witan::Wait::kForever);  // waits for the handlers, which use the replicas
-  return ended;
+  const Result<> left = messenger.leave(witan::Wait::kForever);  // waits for the handlers, which use the replicas
+  return ended ? left : ended;
 }
 
 void run_client(const witan::Client& client, const Options& options) {
-  witan::keep_trying(client);
   const witan::Session session(client, options.ttl);
   const witan::Messenger messenger(session, kGroup, options.messenger);
   const witan::Router router(client, kPlacement);

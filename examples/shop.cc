@@ -13,7 +13,6 @@
 #include <string>
 #include <thread>
 
-#include "keep_trying.h"
 #include "stop_on_signals.h"
 
 using namespace std::chrono_literals;
@@ -67,7 +66,6 @@ int main(int count, char** words) {
   const std::string id = words[2];
   const std::stop_token stop = stop_on_signals();
   const witan::Client client(words[1]);
-  const witan::Watch troubles = keep_trying_and_log(client);
   const witan::Session session(client, 5s);  // carries the membership, the instance, the leadership and the tasks
 
   const witan::Config<int> price(session, "/shop/price", parse_number, {.program = id});

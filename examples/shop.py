@@ -50,7 +50,7 @@ def run_shop(client: witan.Client, session: witan.Session, name: str, count: int
     port = int(node.start().address.rpartition(":")[2])
     with session.register("shop", witan.Instance("127.0.0.1", port, id=name)), fill_orders:
         while True:
-            with session.election("/shop/leader").campaign(name) as lead:
+            with contextlib.suppress(witan.LostError), session.election("/shop/leader").campaign(name) as lead:
                 while not lead.stop.wait(0.1):
                     with contextlib.suppress(witan.Error):  # the next round tries again
                         take_order(client, orders, lead, count)
@@ -60,5 +60,5 @@ if __name__ == "__main__":
     if len(sys.argv) != 4:
         sys.exit(__doc__)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    with contextlib.suppress(KeyboardInterrupt), witan.Client(sys.argv[1], keep_trying=True) as cluster:
+    with contextlib.suppress(KeyboardInterrupt), witan.Client(sys.argv[1]) as cluster:
         run_shop(cluster, cluster.session(ttl=5), sys.argv[2], int(sys.argv[3]))

@@ -11,7 +11,6 @@
 #include <stop_token>
 #include <thread>
 
-#include "keep_trying.h"
 #include "stop_on_signals.h"
 
 using namespace std::chrono_literals;
@@ -45,7 +44,6 @@ int main(int argc, char** argv) {
   }
   const std::stop_token stop = stop_on_signals();
   const witan::Client client(argv[1]);
-  const witan::Watch troubles = keep_trying_and_log(client);
   const witan::Group group(client, "/workers", {.address = argv[2], .ttl = 3s});
   auto view = group.next({}, stop);
   for (; view; view = group.next(*view, stop)) serve(*view, stop);

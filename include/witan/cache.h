@@ -6,11 +6,11 @@
 #pragma once
 
 #include <chrono>
-#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
 
+#include "witan/callable.h"
 #include "witan/client.h"
 #include "witan/export.h"
 #include "witan/result.h"
@@ -31,7 +31,7 @@ class WITAN_API Cache {
   // `on_changes`, if set, is first called with all keys that exist, and then with each later change once, in order. If
   // the cluster has compacted changes that the cache has missed, or if `on_changes` has fallen far behind, the next
   // call has only the difference. Its deletions have the revision at which they were noticed.
-  Cache(const Client& client, std::string prefix, std::function<void(const Changes&)> on_changes = {});
+  Cache(const Client& client, std::string prefix, Callable<void(const Changes&)> on_changes = {});
 
   // Errors: NotFound if the key does not exist; Invalid if it does not start with the prefix of the cache.
   Result<Entry> get(std::string_view key) const;

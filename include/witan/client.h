@@ -32,11 +32,12 @@
 
 #include <chrono>
 #include <cstdint>
-#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "witan/callable.h"
 #include "witan/export.h"
 #include "witan/result.h"
 
@@ -69,10 +70,32 @@ struct Listing {
   Revision revision = 0;       // of the store that was read. A watch that starts at revision + 1 misses nothing
 };
 
+struct PageQuery {
+  std::string prefix{};
+  std::string after{};    // the last key of the previous page; empty: the first page
+  int64_t limit = 1000;   // keys; at least 1
+  Revision revision = 0;  // that of the first page makes all pages one state; 0: the latest
+};
+
+struct Page {
+  std::vector<Entry> entries;  // in the order of their keys
+  Revision revision = 0;       // of the store that was read
+  bool more = false;           // further keys follow
+};
+
+struct WatchQuery {
+  std::string key{};
+  bool is_prefix = false;
+  Revision start = 0;     // the first revision; 0: from now on
+  bool previous = false;  // fills Change::previous
+};
+
 // One changed key.
 struct Change {
   Entry entry;  // of a deletion: only key and mod_revision are set
   bool deleted = false;
+  std::optional<Entry> previous{};  // with WatchQuery::previous, unless the key is new or its history is compacted
+  bool ends_revision = false;       // in a watch: its keys have no further change in this revision
 };
 
 struct Changes {
@@ -81,7 +104,7 @@ struct Changes {
 };
 
 template <class T>
-using Callback = std::function<void(Result<T>)>;
+using Callback = Callable<void(Result<T>)>;
 
 // Changes of several keys at once, if all conditions hold. Made by Client::transaction() or Lock::transaction().
 // Servers accept 128 conditions, 128 changes and 1.5 MiB by default. A holding takes one of the conditions.
@@ -167,6 +190,10 @@ class WITAN_API Client {
   Result<Listing> list(std::string prefix) const;
   void list(std::string prefix, Callback<Listing> done) const;
 
+  // Returns `limit` keys, or fewer at the end of the range. Errors: OutOfRange if the revision was compacted.
+  Result<Page> list_page(PageQuery query) const;
+  void list_page(PageQuery query, Callback<Page> done) const;
+
   // Returns the revision of the change.
   Result<Revision> put(std::string key, std::string value) const;
   void put(std::string key, std::string value, Callback<Revision> done) const;
@@ -181,6 +208,13 @@ class WITAN_API Client {
   Result<bool> erase(std::string key) const;
   void erase(std::string key, Callback<bool> done) const;
 
+  // As put(), but returns the key as it was before; nothing if the key is new.
+  Result<std::optional<Entry>> swap(std::string key, std::string value) const;
+  void swap(std::string key, std::string value, Callback<std::optional<Entry>> done) const;
+  // As erase(), but returns the deleted key. Only one of several callers gets the key.
+  Result<std::optional<Entry>> pop(std::string key) const;
+  void pop(std::string key, Callback<std::optional<Entry>> done) const;
+
   Transaction transaction() const;
 
   // Calls `on_changes` with all changes of keys that start with `prefix`, from the revision `start` on; 0: from now on.
@@ -190,7 +224,9 @@ class WITAN_API Client {
   // "From now on" includes every later write of this Client.
   // The first call has no changes. It tells that a server has accepted the watch, and the revision after which the
   // watch begins.
-  Watch watch(std::string prefix, Callback<Changes> on_changes, Revision start = 0) const;
+  [[nodiscard]] Watch watch(std::string prefix, Callback<Changes> on_changes, Revision start = 0) const;
+  // The same for a single key, or with the previous values.
+  [[nodiscard]] Watch watch(const WatchQuery& query, Callback<Changes> on_changes) const;
 
  private:
   friend class Cache;

@@ -11,7 +11,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -20,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "witan/callable.h"
 #include "witan/client.h"
 #include "witan/export.h"
 #include "witan/result.h"
@@ -43,6 +43,9 @@ struct ConfigOptions {
   std::string program{};
   // A version is undecided (see Config::Parser) while its parser has been running for longer.
   std::chrono::nanoseconds parse_timeout = std::chrono::seconds(10);
+  // The program uses each activated version, but pushes do not ask it, and the status does not list it. Such a program
+  // needs only the permission to read.
+  bool observe = false;
 };
 
 // The part of Config<T> that does not depend on T. Copies share one follower, which ends with the last copy.
@@ -53,8 +56,9 @@ class WITAN_API ConfigBase {
   // ClientOptions::timeout, whichever comes first. After a success, current() is never null.
   //
   // Errors: Timeout, whose message tells whether no server answers, nothing was pushed, or the parser rejects all
-  // versions; Invalid for a wrong name, or a fallback that the parser rejects. Without a version, also at once: Refused
-  // if the user may not read the configuration; Invalid for wrong credentials. The follower keeps trying.
+  // versions; Invalid for a wrong name, or a fallback that the parser rejects. Refused if the user may not answer
+  // pushes. Without a version, also at once: Refused if the user may not read the configuration; Invalid for wrong
+  // credentials. The follower keeps trying.
   Result<> wait_ready(const Wait& wait) const;
 
   // The number of current(); 0 for the fallback, and while there is no version. Falls after a failed canary.
@@ -70,13 +74,13 @@ class WITAN_API ConfigBase {
 
  protected:
   using Value = std::shared_ptr<const void>;
-  using Parse = std::function<Result<Value>(std::string_view)>;
-  using Notify = std::function<void(Value, int64_t)>;
+  using Parse = Callable<Result<Value>(std::string_view)>;
+  using Notify = Callable<void(Value, int64_t)>;
 
   ConfigBase(const Session& session, std::string_view name, Parse parse, ConfigOptions options, Notify on_change);
   // For the bindings of languages whose callbacks run on other threads. A version counts as applied, and the next one
   // is announced, only after `done`, which must be called once, from any thread.
-  using NotifyLater = std::function<void(Value, int64_t, std::function<void()> done)>;
+  using NotifyLater = Callable<void(Value, int64_t, Callable<void()> done)>;
   static ConfigBase with_later_notice(const Session& session, std::string_view name, Parse parse, ConfigOptions options,
                                       NotifyLater on_change);
   Value value() const;
@@ -102,10 +106,10 @@ class Config : public ConfigBase {
   // The codes Unavailable, Timeout, Exhausted and Io, and std::bad_alloc, leave the version undecided. A push fails as
   // after a rejection. An activated version is parsed again, and meanwhile the program takes no version that is older
   // than that of its cache file.
-  using Parser = std::function<Result<T>(std::string_view bytes)>;
+  using Parser = Callable<Result<T>(std::string_view bytes)>;
   // Called with the first version, and after each change of current(). A slow callback skips outdated versions.
   // An exception counts as report_failure() for that version.
-  using OnChange = std::function<void(std::shared_ptr<const T> value, int64_t version)>;
+  using OnChange = Callable<void(std::shared_ptr<const T> value, int64_t version)>;
 
   // Reads the cache file, and does not wait for servers. Pushes wait for this program as long as `session` lives.
   Config(const Session& session, std::string_view name, Parser parser, ConfigOptions options = {},
@@ -200,8 +204,8 @@ struct PushOptions {
   std::chrono::nanoseconds timeout = std::chrono::seconds(30);
   // The push is abandoned this long after its process has died.
   std::chrono::nanoseconds ttl = std::chrono::seconds(10);
-  std::stop_token stop{};                                  // abandons the push, unless the version is active already
-  std::function<void(const PushProgress&)> on_progress{};  // at each new phase, and once a second
+  std::stop_token stop{};                             // abandons the push, unless the version is active already
+  Callable<void(const PushProgress&)> on_progress{};  // at each new phase, and once a second
 };
 
 struct PushResult {
@@ -225,12 +229,12 @@ class WITAN_API ConfigAdmin {
   // Offers `bytes` to the live programs, and activates them in one revision when all have accepted. Then waits until
   // the programs use the version, for PushOptions::timeout at most. Pushes of one configuration wait for each other.
   PushResult push(std::string bytes, PushOptions options = {}) const;
-  void push(std::string bytes, PushOptions options, std::function<void(PushResult)> done) const;
+  void push(std::string bytes, PushOptions options, Callable<void(PushResult)> done) const;
 
   // Pushes the bytes of an earlier version as a new version; 0: of the version before the active one. Errors: those of
   // push() and of read().
   PushResult rollback(int64_t version = 0, PushOptions options = {}) const;
-  void rollback(int64_t version, PushOptions options, std::function<void(PushResult)> done) const;
+  void rollback(int64_t version, PushOptions options, Callable<void(PushResult)> done) const;
 
   Result<ConfigStatus> status() const;
   void status(Callback<ConfigStatus> done) const;

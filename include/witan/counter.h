@@ -30,7 +30,8 @@ class WITAN_API Counter {
   // exactly once. Errors:
   //   Unknown  it counts once or not at all
   //   Invalid  the key contains something else than a number
-  //   Refused  the sum would not fit into 64 bits
+  //   Refused  the sum would not fit into 64 bits, or the cluster was restored from a backup and nobody has written the
+  //            key since. The restored value may be too low, so the counter would repeat numbers
   Result<int64_t> add(int64_t n) const;
   void add(int64_t n, Callback<int64_t> done) const;
 

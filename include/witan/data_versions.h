@@ -3,13 +3,11 @@
 //
 //   witan::DataVersions(placement).enable();
 //   const auto reader = [&](int partition) { return version_on_disk(partition); };
-//   witan::with_versions(me, reader).run_with_data(stop, handler, data);
+//   me.run_with_data(stop, handler, {.storage = disk_id, .read_version = reader});
 #pragma once
 
 #include <chrono>
-#include <compare>
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -20,24 +18,6 @@
 #include "witan/result.h"
 
 namespace witan {
-
-// Names the last write that a replica has stored; {0, 0} without data. A replica has all writes before its version.
-// The primary stores a write before it sends the write to the other holders.
-struct DataVersion {
-  Revision token = 0;    // the fencing token of the primary that made the write
-  int64_t sequence = 0;  // rises with each write of that primary
-
-  friend auto operator<=>(const DataVersion&, const DataVersion&) = default;
-};
-
-// Runs on threads of the participant, for up to 16 partitions at once, and in any state of the replica: also while the
-// replica is offline or in a transition. After an error or an exception, the function is called again each second.
-// A promotion waits five seconds for the result, and then counts the holder as absent until the result arrives.
-using DataVersionReader = std::function<Result<DataVersion>(int partition)>;
-
-// Returns the same participant, which reports the versions of its data. Only such a participant can take part in a
-// placement that compares versions. Its DataOptions::storage must differ from that of all other disks.
-[[nodiscard]] WITAN_API Participant with_versions(const Participant& participant, DataVersionReader reader);
 
 // A holder that its partition has gone on without. It gets no replica until its version has been compared.
 struct SkippedHolder {

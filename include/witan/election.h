@@ -4,11 +4,11 @@
 //   election.run("10.0.0.5:9000", stop, [](auto& lead) { schedule(lead.fencing_token(), lead.stop_token()); });
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <stop_token>
 #include <string>
 
+#include "witan/callable.h"
 #include "witan/client.h"
 #include "witan/export.h"
 #include "witan/holding.h"
@@ -53,12 +53,12 @@ class WITAN_API Election {
   // after its stop_token() was asked to stop, which happens when the leadership is lost or `stop` is requested. The
   // leadership ends when `lead` returns. If `lead` keeps returning at once, the campaigns slow down to one a second.
   // Returns an error only if a new campaign would fail in the same way.
-  Result<> run(std::string value, std::stop_token stop, const std::function<void(Leadership&)>& lead) const;
+  Result<> run(std::string value, std::stop_token stop, const Callable<void(Leadership&)>& lead) const;
 
   // Calls `on_change` with the present leader, and then with every later leader and value. The error NotFound says that
   // there is no leader now; any other error ends the observation. Changes that follow each other quickly may be left
   // out.
-  Watch observe(Callback<Leader> on_change) const;
+  [[nodiscard]] Watch observe(Callback<Leader> on_change) const;
 
  private:
   std::shared_ptr<library::SessionState> session_;

@@ -56,6 +56,6 @@ class WITAN_API Holding {
 };
 
 // Whether a call was refused because its Holding is lost or released, and not because a condition does not hold.
-WITAN_API bool is_lost(const Error& error);
+inline bool is_lost(const Error& error) { return error.kind == Error::Kind::Lost; }
 
 }  // namespace witan

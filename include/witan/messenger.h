@@ -13,7 +13,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <stop_token>
@@ -22,6 +21,7 @@
 #include <utility>
 #include <vector>
 
+#include "witan/callable.h"
 #include "witan/client.h"
 #include "witan/export.h"
 #include "witan/result.h"
@@ -39,7 +39,7 @@ class ResponderState;
 inline constexpr size_t kMaxCallBody = 4'000'000;  // of a request or reply
 inline constexpr size_t kMaxBroadcastBody = size_t{256} << 10;
 
-// Files for TLS between the programs of a group, in PEM format. Either all programs have them, or none. Both ends of
+// Your own certificates for the calls of a group, in PEM format. Either all programs have them, or none. Both ends of
 // a connection must have a certificate of the authorities, with any name. New connections use changed files.
 struct MessengerTls {
   std::string cacert = {};  // the authorities; this and the next two must be set together
@@ -50,8 +50,9 @@ struct MessengerTls {
 
 // The fields matter for start() only, except for `tls`.
 struct MessengerOptions {
-  std::string id = {};                 // stays the same when the program restarts
-  std::string listen = "127.0.0.1:0";  // port 0: any free port
+  std::string id = {};  // stays the same when the program restarts
+  // "host:port"; port 0: any free port. Default: any free port of this machine's address towards the cluster.
+  std::string listen = {};
   // "host" or "host:port" by which others reach this program. Default: `listen`, or for 0.0.0.0 the only IPv4 address
   // of the machine, or else its address towards the cluster.
   std::string advertise = {};
@@ -59,6 +60,9 @@ struct MessengerOptions {
   size_t concurrency = 8;                 // calls of one method that run at once, each on a thread
   size_t queue_bytes = size_t{16} << 20;  // of the unanswered calls of one method. Further calls are refused
   MessengerTls tls = {};                  // with unusable files, all functions fail with Code::Invalid
+  // If the client uses TLS or a password, calls are encrypted, and only programs that may read the group can call this
+  // member. With this option and without `tls`, the member answers everybody who reaches its port, in plain text.
+  bool insecure = false;
 };
 
 // A member of the group.
@@ -84,7 +88,7 @@ struct Request {
 
 // Returns the body of the reply, or an error, whose code and message the caller gets. After an exception the caller
 // gets Code::Unknown. Handlers run on threads of the messenger, several at once. They may block and call the library.
-using Handler = std::function<Result<std::string>(const Request&)>;
+using Handler = Callable<Result<std::string>(const Request&)>;
 
 // Answers one call, at any time and on any thread. Only the first answer counts. If all copies are destroyed without an
 // answer, the caller gets Code::Unknown.
@@ -98,7 +102,7 @@ class WITAN_API Responder {
 
   std::shared_ptr<library::ResponderState> state_;
 };
-using DeferredHandler = std::function<void(const Request&, Responder)>;
+using DeferredHandler = Callable<void(const Request&, Responder)>;
 
 // ---- Calling ------------------------------------------------------------------------------------
 
@@ -242,7 +246,7 @@ class WITAN_API Messenger {
   // Calls `on_event` with the view, and then with each join, leave and broadcast, in the same order in all programs.
   // Subscribe before start() to get everything from this program's join on. A Gap replaces events if the cluster has
   // compacted them or was restored, or if 16 MiB of events waited for the callback. An error is the last call.
-  Watch subscribe(Callback<GroupEvent> on_event) const;
+  [[nodiscard]] Watch subscribe(Callback<GroupEvent> on_event) const;
 
  private:
   friend struct library::Access;

@@ -5,14 +5,15 @@
 #pragma once
 
 #include <chrono>
+#include <compare>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "witan/callable.h"
 #include "witan/client.h"
 #include "witan/export.h"
 #include "witan/holding.h"
@@ -88,7 +89,7 @@ class WITAN_API Transition {
 
 // An error, an exception or the timeout puts the replica into the state "error", until Placement::reset(). Handlers run
 // on threads of the participant, several at once, but one at a time for a partition.
-using TransitionHandler = std::function<Result<>(Transition&)>;
+using TransitionHandler = Callable<Result<>(Transition&)>;
 
 // The origin of the data of a replica that goes up.
 enum class DataOrigin : uint8_t {
@@ -130,12 +131,29 @@ class WITAN_API DataTransition : public Transition {
   std::shared_ptr<const library::TransitionData> data_;
 };
 
-using DataTransitionHandler = std::function<Result<>(DataTransition&)>;
+using DataTransitionHandler = Callable<Result<>(DataTransition&)>;
+
+// Names the last write that a replica has stored; {0, 0} without data. A replica has all writes before its version.
+// The primary stores a write before it sends the write to the other holders.
+struct DataVersion {
+  Revision token = 0;    // the fencing token of the primary that made the write
+  int64_t sequence = 0;  // rises with each write of that primary
+
+  friend auto operator<=>(const DataVersion&, const DataVersion&) = default;
+};
+
+// Runs on threads of the participant, for up to 16 partitions at once, and in any state of the replica: also while the
+// replica is offline or in a transition. After an error or an exception, the function is called again each second.
+// A promotion waits five seconds for the result, and then counts the holder as absent until the result arrives.
+using DataVersionReader = Callable<Result<DataVersion>(int partition)>;
 
 struct DataOptions {
   // The identity of the storage, such as a random text that is created with the data directory; a new one at each start
   // if the data is in memory. Under another identity the participant holds nothing. Up to 100 bytes, as a zone.
   std::string storage{};
+  // Needed in a placement that compares versions (witan/data_versions.h). The storage must then differ from that of all
+  // other disks.
+  DataVersionReader read_version{};
 };
 
 struct ParticipantOptions {
@@ -153,7 +171,12 @@ struct ParticipantOptions {
   ControlOptions control{};
   // Gets a line for people when the participant joins, waits for its id or loses its lease. Runs on the thread of
   // run().
-  std::function<void(const std::string&)> on_notice{};
+  Callable<void(const std::string&)> on_notice{};
+  DimensionAmounts capacities{};  // in place of those of the dimensions (witan/placement_weights.h)
+};
+
+struct RunOptions {
+  Callable<void()> on_start{};  // runs on the thread of run() after the first join
 };
 
 // A call of Router::call() or Router::scatter().
@@ -163,11 +186,11 @@ struct PartitionRequest {
 };
 
 // As a Handler of a messenger. The next transition of the replica waits until the handler has returned.
-using PartitionHandler = std::function<Result<std::string>(const PartitionRequest&, Role&)>;
+using PartitionHandler = Callable<Result<std::string>(const PartitionRequest&, Role&)>;
 // As a TaskHandler. The next transition of the replica asks the attempt's stop_token() to stop, and waits for the
 // handler, for 3 s or a tenth of the transition's timeout at most. The role is held meanwhile. If the handler then
 // fails, or if the role ends, the task is given back without spending the attempt.
-using PartitionTaskHandler = std::function<Result<std::string>(TaskAttempt&, Role&)>;
+using PartitionTaskHandler = Callable<Result<std::string>(TaskAttempt&, Role&)>;
 
 // The id of a task that Participant::work() runs where the partition is: "p<partition>:<id>". Can also name a schedule.
 WITAN_API std::string partition_task_id(int partition, std::string_view id);
@@ -181,14 +204,12 @@ class WITAN_API Participant {
   // takes all replicas offline and joins again. After `stop`, hands the replicas over. Returns when all replicas are
   // offline and all handlers have returned. Errors: Invalid for wrong options; NotFound if the placement does not exist
   // or is removed; Corrupt if its definition is unreadable at the start; Exists if another program has the id for
-  // longer than the session's TTL and two seconds; Refused without permissions, during another call of run(), or for a
-  // strict placement; Exhausted without threads or quota. With keep_trying(), waits for permissions and quota.
-  Result<> run(const std::stop_token& stop, const TransitionHandler& handler) const;
+  // longer than the session's TTL and two seconds; Refused during another call of run(), or for a strict
+  // placement; Exhausted without threads; at the start, those that keep_trying() covers.
+  Result<> run(const std::stop_token& stop, const TransitionHandler& handler, const RunOptions& options = {}) const;
   // As run(), for replicas that keep data, in any placement.
   Result<> run_with_data(const std::stop_token& stop, const DataTransitionHandler& handler,
-                         const DataOptions& options = {}) const;
-  // Returns the same participant, whose run() and run_with_data() call `on_start` on their thread after the first join.
-  [[nodiscard]] Participant with_start_notice(std::function<void()> on_start) const;
+                         const DataOptions& data = {}, const RunOptions& options = {}) const;
 
   // Returns the role of a replica that is in `state` or in an earlier state of the model, and in no transition. An
   // empty state means the first one. The next transition of the replica waits until the result is destroyed, so keep

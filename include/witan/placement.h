@@ -13,7 +13,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -22,6 +22,7 @@
 #include <utility>
 #include <vector>
 
+#include "witan/callable.h"
 #include "witan/client.h"
 #include "witan/export.h"
 #include "witan/result.h"
@@ -118,6 +119,8 @@ struct ParticipantInfo {
   friend bool operator==(const ParticipantInfo&, const ParticipantInfo&) = default;
 };
 
+using DimensionAmounts = std::map<std::string, int64_t>;  // by the name of the dimension
+
 // The partition of a key, from 0 to `partitions` - 1; 0 if `partitions` is below 1. The mapping never changes.
 WITAN_API int partition_of(std::string_view key, int partitions);
 
@@ -134,7 +137,7 @@ struct PlanRequest {
 
 // Returns at most `replicas` different participants of the request for each partition. After an error, an exception or
 // a wrong result, the present assignment stays, and PlacementStatus::problems has the reason.
-using PlacementPlanner = std::function<Result<Assignment>(const PlanRequest&)>;
+using PlacementPlanner = Callable<Result<Assignment>(const PlanRequest&)>;
 
 // The built-in planner, as a pure function. A partition gets fewer replicas if the constraints leave no room.
 // Errors: Invalid for a request that breaks a limit.
@@ -246,14 +249,14 @@ struct DrainProgress {
 struct DrainOptions {
   Drain mode = Drain::Evacuate;
   // Runs after each change: on the thread of drain(), or with a callback on the callback thread.
-  std::function<void(const DrainProgress&)> on_progress{};
+  Callable<void(const DrainProgress&)> on_progress{};
 };
 
 struct ControlOptions {
   std::string name{};  // for people, 100 bytes at most; empty: the participant's id, or "<host>:<process id>"
   // Both functions run on the thread of Placement::control() or Participant::run().
   PlacementPlanner planner{};  // used if PlacementSpec::own_planner is set
-  std::function<void(bool leads)> on_leading{};
+  Callable<void(bool leads)> on_leading{};
 };
 
 // The name of a placement. Its keys are below "<name>/". Except for create(), ensure() and remove(), all functions
@@ -268,15 +271,13 @@ class WITAN_API Placement {
   Result<> create(const PlacementSpec& spec) const;
   // Creates the placement unless it exists, and returns the stored settings. A program may call this at every start,
   // because an operator's changes stay. Errors: as create(), but Exists only for a difference that no update can make:
-  // in the partitions, the model or `strict`.
+  // in the partitions, the model or `strict`. After keep_trying(), it waits for the cluster, a right and a quota.
   Result<PlacementSettings> ensure(const PlacementSpec& spec, const Durability& durability = {}) const;
   Result<PlacementSpec> spec() const;
   Result<PlacementSettings> settings() const;
-  // Calls `change` with the stored spec, and stores the result; again if someone else was faster. Errors: Invalid;
+  // Calls `change` with the stored settings, and stores the result; again if someone else was faster. Errors: Invalid;
   // Refused, unless `force`, if the participants would have room for fewer of the wanted replicas than before.
-  Result<> update(const std::function<void(PlacementSpec&)>& change, bool force = false) const;
-  // As update(), with the durability.
-  Result<> update_settings(const std::function<void(PlacementSettings&)>& change, bool force = false) const;
+  Result<> update(const Callable<void(PlacementSettings&)>& change, bool force = false) const;
   // Gives a partition to the first participants of `ids` that are live, or absent within the delay, whatever their
   // zones, tags and capacities. An empty list returns the partition to the planner. Errors: Invalid for an unknown
   // partition, a repeated id or more than 32 ids; Refused, unless `force`, for an id that is not known.
@@ -306,11 +307,11 @@ class WITAN_API Placement {
   // Gives up the absent participants now, so that their replicas are built anew on others. Returns their ids.
   // The partitions of a strict placement still wait for their holders.
   Result<std::vector<std::string>> accept_loss() const;
-  // Gives up the holders of one or all partitions of a strict placement that wait (DataStatus::Partition::waiting).
-  // Acknowledged writes may be lost: each partition begins a new epoch, on the latest former holder that is present, or
-  // else empty. Returns these partitions. Errors: Invalid for an unknown partition; Refused if the placement is not
-  // strict, or if the named partition does not wait. A placement that compares versions (witan/data_versions.h) keeps
-  // its present holders; in a stopped partition, it gives up the holders with the newer data.
+  // Gives up the holders of one or all partitions that wait (DataStatus::Partition::waiting). Acknowledged writes may
+  // be lost: each partition begins a new epoch, on the latest former holder that is present, or else empty. Returns
+  // these partitions. Errors: Invalid for an unknown partition; Refused if the named partition does not wait. A
+  // placement that compares versions (witan/data_versions.h) keeps its present holders; in a stopped partition, it
+  // gives up the holders with the newer data.
   Result<std::vector<int>> accept_data_loss(std::optional<int> partition = {}) const;
 
   // Takes part in the election of the controller, without being a participant, until `stop` is requested. Errors:
@@ -349,7 +350,7 @@ class WITAN_API HolderSet {
   // Calls `send` for each holder other than the primary, and removes the holders for which `send` fails. `send` must
   // not call this object. Needs the servers only at the first call, and after a failure or a change. After an error,
   // the write must not be acknowledged, but may survive. Errors: Refused if fewer than `min_holders` have the write.
-  Result<> replicate(const std::function<Result<>(const Holder&)>& send) const;
+  Result<> replicate(const Callable<Result<>(const Holder&)>& send) const;
 
   // Makes a replica a holder. The replica must have all earlier writes. `ticket` is its DataTransition::ticket(). A
   // program without replicate() must treat the replica as a holder after an error, too, until remove() succeeds.

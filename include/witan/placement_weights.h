@@ -27,11 +27,6 @@ struct Dimension {
   friend bool operator==(const Dimension&, const Dimension&) = default;
 };
 
-using DimensionAmounts = std::map<std::string, int64_t>;  // by the name of the dimension
-
-// Returns the same participant with capacities of its own. run() fails with Invalid if they break a limit.
-[[nodiscard]] WITAN_API Participant with_capacities(const Participant& participant, DimensionAmounts capacities);
-
 // A field without a value keeps the stored setting.
 struct WeightChange {
   // All dimensions, 8 at most. Without dimensions, the planner evens the numbers of replicas.

@@ -5,14 +5,13 @@
 //   witan::Service web(witan::Registry(client), "web");
 //   if (auto ready = web.next({}, 5s); !ready) complain(ready.error().message);
 //   if (auto pick = web.pick(); pick && !send(pick->endpoint())) web.report_failure(*pick);
-//
-// witan/service_policy.h adds a guard, a cache file and weights.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -45,6 +44,9 @@ struct WITAN_API Instance {
   std::string node = {};            // default: named after the address; with "SERVICE@" if the rights need that
   std::string id = {};              // default: "<service>-<port>"
   Health health = Health::Passing;  // in a view: the worst status of the checks of the instance and of its node
+  // The share of the picks with ServiceOptions::weighted; at least 1. DNS and Consul's API show the weight, too. In a
+  // view, an instance with a warning has the weight 1, as in Consul.
+  uint16_t weight = 1;
 
   std::string endpoint() const;  // "10.0.0.5:8080", "[::1]:8080"
   friend bool operator==(const Instance&, const Instance&) = default;
@@ -89,9 +91,6 @@ class WITAN_API Registration {
   Result<> confirm() const;
 
  private:
-  friend struct library::RegistryAccess;
-  explicit Registration(std::shared_ptr<library::RegistrationState> state) : state_(std::move(state)) {}
-
   std::shared_ptr<library::RegistrationState> state_;
 };
 
@@ -116,10 +115,33 @@ enum class Balance : uint8_t {
   RandomOfTwo,  // draws two instances, and takes the instance with fewer Pick objects
 };
 
+// If more than `share_percent` of the usable instances expire or vanish within `window`, they stay in the view for
+// `limit`, with their last usable health. A deregistration, maintenance and a failed check act at once, unless the
+// check is a member's probe that cannot reach the machine. An instance with the tag "primary", "master", "leader" or
+// "active" is never kept; use no guard for other services that name a leader (docs/learn/guard.md).
+struct ServiceGuard {
+  int share_percent = 50;                                      // 0 to 99
+  std::chrono::nanoseconds limit = std::chrono::minutes(5);    // 1 s to 24 h
+  std::chrono::nanoseconds window = std::chrono::seconds(30);  // likewise; should cover the TTL of the instances
+};
+
 struct ServiceOptions {
   Balance balance = Balance::RoundRobin;
   std::string zone = {};  // if set, other zones are used only while this zone has no usable instance
   std::chrono::nanoseconds quarantine = std::chrono::seconds(10);  // see Service::report_failure()
+  std::optional<ServiceGuard> guard = {};  // with a wrong guard, next() and pick() fail with Invalid
+  // Gets the usable instances after each change. The constructor reads the file, whose instances are the first view
+  // until a server answers. A file that cannot be used is reported and replaced. Each service needs a file of its own.
+  std::string cache_file = {};
+  bool weighted = false;  // all ways of picking follow the weights of the instances
+};
+
+// How the latest view differs from the registry. watch_troubles() also reports a guard that begins, and
+// `cache_problem`.
+struct ServiceCondition {
+  std::vector<Instance> kept;  // only the guard keeps these instances in the view
+  bool from_cache = false;     // no server has answered yet
+  std::string cache_problem;   // why the cache file was not read, or is not up to date
 };
 
 // The instance for one request. Keep the object until the request ends, because Balance::RandomOfTwo counts it as load.
@@ -149,6 +171,7 @@ class WITAN_API Service {
   ServiceView view() const;
   // The view has all changes that were acknowledged before this span of time. A few seconds while servers answer.
   std::chrono::nanoseconds age() const;
+  ServiceCondition condition() const;
 
   // Returns an instance that is not critical, at once. Errors: Unavailable before the first view; NotFound if there is
   // no such instance.

@@ -3,6 +3,8 @@
 
 #include <concepts>
 #include <cstdint>
+#include <expected>
+#include <format>
 #include <memory>
 #include <new>
 #include <optional>
@@ -11,11 +13,6 @@
 #include <string_view>
 #include <type_traits>
 #include <utility>
-#include <version>
-
-#if defined(__cpp_lib_expected)
-#include <expected>
-#endif
 
 #include "witan/export.h"
 
@@ -57,14 +54,27 @@ constexpr std::string_view code_name(Code code) {
 
 // Describes a failure to a person: what happened, where, and what to do next.
 struct Error {
+  // Tells apart errors that have the same code.
+  enum class Kind : uint8_t {
+    Other,
+    // With Timeout: a wait for a lock, permit, leadership or barrier has ended because of other holders, as the last
+    // response of a server has shown. The kind is Other if the cause may be that no server responded.
+    Busy,
+    Lost,  // with Refused: the Holding is lost or released; a condition that does not hold has the kind Other
+    // With any code: the error of a handler. The handler has run, and may have made changes.
+    Handler,
+  };
+
   Code code = Code::Unknown;
   std::string message;
+  Kind kind = Kind::Other;
 
   friend bool operator==(const Error&, const Error&) = default;
 };
 
 template <class T = void>
 class Result;
+class Holding;
 
 namespace detail {
 
@@ -76,21 +86,21 @@ inline constexpr bool is_result<Result<T>> = true;
 // Types from which a Result has constructors of its own, so that they never convert to its value.
 template <class T>
 inline constexpr bool is_outcome = is_result<T> || std::same_as<T, Error>;
-#if defined(__cpp_lib_expected)
 template <class E>
 inline constexpr bool is_outcome<std::unexpected<E>> = true;
-#endif
+template <class T>
+inline constexpr bool is_outcome<std::expected<T, Error>> = true;
 
 [[noreturn]] WITAN_API void throw_no_value(const Error& error);
 [[noreturn]] WITAN_API void throw_no_error();
 
 }  // namespace detail
 
-// The layout and the functions are the same in C++20 and C++23. The functions behave like those of std::expected, with
+// The functions behave like those of std::expected, with
 // one difference: * and -> are checked, too. Reading the value of an error, or the error of a value, is a bug of the
 // caller and throws std::logic_error. The move constructor of T must not throw.
 template <class T>
-class Result {
+class [[nodiscard]] Result {
  public:
   using value_type = T;
 
@@ -108,10 +118,10 @@ class Result {
   // The constructors from errors are templates, so that a list in braces initialises the value.
   template <std::same_as<Error> E>
   Result(E error) : error_(std::move(error)), has_value_(false) {}
-#if defined(__cpp_lib_expected)
   template <std::same_as<Error> E>
   Result(std::unexpected<E> error) : error_(std::move(error).error()), has_value_(false) {}
-#endif
+  template <std::same_as<std::expected<T, Error>> Expected>
+  Result(Expected other) : Result(other ? Result(*std::move(other)) : Result(std::move(other).error())) {}
 
   Result(const Result& other)
     requires std::is_copy_constructible_v<T>
@@ -127,7 +137,12 @@ class Result {
   ~Result() { destroy(); }
 
   bool has_value() const noexcept { return has_value_; }
-  explicit operator bool() const noexcept { return has_value(); }
+  explicit operator bool() const& noexcept { return has_value(); }
+  explicit operator bool() const&& noexcept {
+    static_assert(!std::is_base_of_v<Holding, T>,
+                  "this temporary releases its lock at once: keep it, as in `if (auto lock = mutex.lock(5s))`");
+    return has_value();
+  }
 
   T& value() & { return value_of(*this); }
   const T& value() const& { return value_of(*this); }
@@ -150,6 +165,12 @@ class Result {
   Error& error() & { return error_of(*this); }
   const Error& error() const& { return error_of(*this); }
   Error&& error() && { return std::move(error_of(*this)); }
+
+  template <class Self>
+  std::expected<T, Error> to_expected(this Self&& self) {
+    if (!self.has_value()) return std::unexpected(std::forward<Self>(self).error());
+    return std::forward<Self>(self).value();
+  }
 
   // Also compares with a value or an error, which are converted.
   friend bool operator==(const Result& a, const Result& b) {
@@ -192,17 +213,19 @@ class Result {
 
 // Result<>: success without a value, or an error.
 template <>
-class Result<void> {
+class [[nodiscard]] Result<void> {
  public:
   using value_type = void;
 
   Result() = default;
   template <std::same_as<Error> E>
   Result(E error) : error_(std::move(error)) {}
-#if defined(__cpp_lib_expected)
   template <std::same_as<Error> E>
   Result(std::unexpected<E> error) : error_(std::move(error).error()) {}
-#endif
+  template <std::same_as<std::expected<void, Error>> Expected>
+  Result(Expected other) {
+    if (!other) error_ = std::move(other).error();
+  }
 
   bool has_value() const noexcept { return !error_.has_value(); }
   explicit operator bool() const noexcept { return has_value(); }
@@ -222,6 +245,11 @@ class Result<void> {
   }
   Error&& error() && { return std::move(error()); }
 
+  std::expected<void, Error> to_expected() const {
+    if (error_) return std::unexpected(*error_);
+    return {};
+  }
+
   friend bool operator==(const Result&, const Result&) = default;
 
  private:
@@ -229,3 +257,31 @@ class Result<void> {
 };
 
 }  // namespace witan
+
+// std::format("{}", error) is the message. A Result shows its value, "ok" without one, or "error: " and the message.
+template <>
+struct std::formatter<witan::Code> : std::formatter<std::string_view> {
+  auto format(witan::Code code, auto& context) const {
+    return std::formatter<std::string_view>::format(witan::code_name(code), context);
+  }
+};
+
+template <>
+struct std::formatter<witan::Error> : std::formatter<std::string_view> {
+  auto format(const witan::Error& error, auto& context) const {
+    return std::formatter<std::string_view>::format(error.message, context);
+  }
+};
+
+template <class T>
+  requires(std::is_void_v<T> || std::formattable<T, char>)
+struct std::formatter<witan::Result<T>> : std::formatter<std::conditional_t<std::is_void_v<T>, std::string_view, T>> {
+  auto format(const witan::Result<T>& result, auto& context) const {
+    if (!result) return std::format_to(context.out(), "error: {}", result.error());
+    if constexpr (std::is_void_v<T>) {
+      return std::formatter<std::string_view>::format("ok", context);
+    } else {
+      return std::formatter<T>::format(*result, context);
+    }
+  }
+};

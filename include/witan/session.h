@@ -2,9 +2,9 @@
 #pragma once
 
 #include <chrono>
-#include <functional>
 #include <memory>
 
+#include "witan/callable.h"
 #include "witan/client.h"
 #include "witan/export.h"
 
@@ -30,7 +30,7 @@ class WITAN_API Session {
 
   // Calls `on_loss` each time that the session loses its lease, except by its own end. The result does not keep the
   // session alive.
-  [[nodiscard]] Watch watch_losses(std::function<void()> on_loss) const;
+  [[nodiscard]] Watch watch_losses(Callable<void()> on_loss) const;
 
   // Ends the session in the background, although objects still refer to it. All that it holds is lost, and calls that
   // need a lease fail with Unavailable.

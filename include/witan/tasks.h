@@ -11,7 +11,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -19,6 +18,7 @@
 #include <string_view>
 #include <vector>
 
+#include "witan/callable.h"
 #include "witan/client.h"
 #include "witan/export.h"
 #include "witan/holding.h"
@@ -54,14 +54,6 @@ struct SubmittedTask {
   bool existed = false;  // nothing was changed. Can also be the effect of this call, if an answer was lost
 };
 
-// Makes a task with the id "<name>@<time of the tick in UTC>" at each tick. Set either `every` or `cron`.
-struct TaskSchedule {
-  std::string name{};                // 100 bytes at most
-  std::chrono::nanoseconds every{};  // whole seconds; the ticks are its multiples since 1970
-  std::string cron{};                // as in crontab(5), such as "30 4 * * mon-fri"; in UTC by default
-  TaskSpec task{};                   // without id, after and delay; 64 KiB of data at most
-};
-
 // The effect of a tick while the task of the schedule's last tick is waiting or running. With Skip, an attempt that has
 // timed out counts as running until its handler returns, for an hour at most.
 enum class TaskOverlap : uint8_t {
@@ -69,8 +61,13 @@ enum class TaskOverlap : uint8_t {
   Skip,   // the tick makes none
 };
 
-struct TaskScheduleOptions {
-  // The zone of TaskSchedule::cron, such as "Europe/Berlin"; the same as the prefix "CRON_TZ=Europe/Berlin " there.
+// Makes a task with the id "<name>@<time of the tick in UTC>" at each tick. Set either `every` or `cron`.
+struct TaskSchedule {
+  std::string name{};                // 100 bytes at most
+  std::chrono::nanoseconds every{};  // whole seconds; the ticks are its multiples since 1970
+  std::string cron{};                // as in crontab(5), such as "30 4 * * mon-fri"; in UTC by default
+  TaskSpec task{};                   // without id, after and delay; 64 KiB of data at most
+  // The zone of `cron`, such as "Europe/Berlin"; the same as the prefix "CRON_TZ=Europe/Berlin " there.
   // Times that a change of the clocks skips make one tick at the change, and a repeated time ticks only the first time.
   // An expression that names every hour ticks whenever the clocks show its minutes.
   std::string time_zone{};
@@ -79,7 +76,6 @@ struct TaskScheduleOptions {
 
 struct TaskScheduleInfo {
   TaskSchedule schedule;
-  TaskScheduleOptions options;
   std::string error;  // why the schedule does not tick: the leader lacks the zone, or is too old for the options
 };
 
@@ -99,7 +95,7 @@ struct TaskInfo {
   int max_attempts = 0;
   std::chrono::system_clock::time_point not_before;  // the end of the delay or of the backoff; zero without one
   std::string worker;                                // the name of the last worker
-  std::string error;                                 // of the last attempt that failed, or a warning of `task work`
+  std::string error;                                 // of the last attempt that failed
   std::string data;                                  // empty in list() and for a TaskRule
   std::string result;                                // likewise
 };
@@ -148,6 +144,11 @@ class WITAN_API TaskAttempt : public Holding {
   // one, the attempt fails when the handler returns. Takes two conditions and three changes of the servers' limits.
   Transaction completion(std::string result = {}) const;
 
+  // A handler can outlast the worker's lease in an outage of the cluster. Its result is then stored afterwards, unless
+  // the task was assigned again. But a handler that has used stop_token(), remaining() or transaction() may have
+  // returned early because of the loss, so its result is dropped. Such a handler calls this when its work is complete.
+  void keep_result() const;
+
   // If this attempt fails by its handler, the next one starts after `pause` in place of the backoff.
   void set_retry_pause(std::chrono::nanoseconds pause) const;
 
@@ -160,11 +161,11 @@ class WITAN_API TaskAttempt : public Holding {
 
 // Returns the result of the task, of 1 MiB at most. An error or an exception fails the attempt. The code Invalid also
 // fails the task without further attempts, unless the error is that of a rejected password or certificate.
-using TaskHandler = std::function<Result<std::string>(TaskAttempt&)>;
+using TaskHandler = Callable<Result<std::string>(TaskAttempt&)>;
 
 // Selects the worker for a task by its index in `workers`, which are all workers with the task's tags. If that worker
 // is full, the task waits for it. Without an index, the rule is asked again a second later.
-using TaskRule = std::function<std::optional<size_t>(const TaskInfo& task, const std::vector<WorkerInfo>& workers)>;
+using TaskRule = Callable<std::optional<size_t>(const TaskInfo& task, const std::vector<WorkerInfo>& workers)>;
 
 struct WorkOptions {
   int capacity = 1;                 // handlers that run at once, each on a thread of its own; 1,024 at most
@@ -176,27 +177,40 @@ struct WorkOptions {
   // rule, a task goes to the worker with the most free capacity, but retries prefer other workers, and a worker
   // that keeps failing gets few tasks.
   TaskRule rule{};
+  // Further threads, 1,024 at most. Each one takes the place of a handler that ignores the loss of its attempt, so more
+  // handlers than the capacity can run at once.
+  int spare_threads = 0;
+  // For a process that a supervisor restarts. A handler *hangs* if it still runs 5 s after its timeout, or after the
+  // grace of a stop. The worker then lets its other handlers finish, leaves the queue, and calls this function on the
+  // thread of work(). The function should end the process, because work() still waits for all handlers. The argument
+  // is the result of work(), which is Timeout if the worker has left without a stop or another error.
+  Callable<void(const Result<>&)> on_hang{};
+  // Only the timeout makes a handler hang. So a stop waits for each handler until 5 s after its timeout.
+  bool patient_stop = false;
+  Callable<void()> on_start{};  // runs as a callback when the cluster has accepted the worker
 };
 
 // The name of a queue. Its keys are below "<name>/". Tasks start, fail their dependants and are deleted, and
 // schedules tick, only while the queue has a worker.
 class WITAN_API TaskQueue {
  public:
+  // Each call of work() takes a lease of its own. That lease has the TTL of `session`, and Session::close() ends it.
   TaskQueue(const Session& session, const std::string& name);
-  // For programs that only submit or observe. Each call of work() creates a session with the default TTL.
-  TaskQueue(const Client& client, const std::string& name);
+  // The leases of work() have the given TTL.
+  TaskQueue(const Client& client, const std::string& name, std::chrono::nanoseconds ttl = std::chrono::seconds(10));
 
   // Changes nothing if the queue has a task with the id, so a call with an id can be repeated after any error.
-  // Submissions to one object take effect in their order and share transactions. Errors: Invalid above a limit;
-  // NotFound for an unknown dependency; Exhausted at the queue's limit or at the cluster's quota.
+  // Submissions to one object take effect in their order and share transactions. Errors: Exists if that task has other
+  // data; Invalid above a limit; NotFound for an unknown dependency; Exhausted at the queue's limit or at the cluster's
+  // quota.
   Result<SubmittedTask> submit(TaskSpec task) const;
   void submit(TaskSpec task, Callback<SubmittedTask> done) const;
 
   // Submits any number of tasks in their order, and returns the result of submit() for each. The call is not atomic,
-  // and the client's timeout applies to each portion of 128 tasks. After an error other than Invalid and NotFound,
-  // later portions are not sent, and their tasks get that error.
+  // and the client's timeout applies to each portion of 128 tasks. After an error other than Exists, Invalid and
+  // NotFound, later portions are not sent, and their tasks get that error.
   std::vector<Result<SubmittedTask>> submit_all(std::vector<TaskSpec> tasks) const;
-  void submit_all(std::vector<TaskSpec> tasks, std::function<void(std::vector<Result<SubmittedTask>>)> done) const;
+  void submit_all(std::vector<TaskSpec> tasks, Callable<void(std::vector<Result<SubmittedTask>>)> done) const;
 
   // Makes submit() refuse new tasks while this many are waiting or running; std::nullopt removes the limit. Producers
   // that submit at the same moment can exceed the limit by the tasks that they have not yet seen of each other. Ticks
@@ -230,13 +244,10 @@ class WITAN_API TaskQueue {
   void retry(std::string id, Callback<void> done) const;
 
   // Creates or replaces a schedule; a program may do so at every start. Ticks that pass while the queue has no worker
-  // make one task. Errors: Invalid.
+  // make one task. Errors: Invalid, also if this machine lacks the time zone.
   Result<> schedule(TaskSchedule schedule) const;
   void schedule(TaskSchedule schedule, Callback<void> done) const;
-  // As schedule(), with options. Also Invalid if this machine lacks the time zone.
-  Result<> set_schedule(TaskSchedule schedule, const TaskScheduleOptions& options) const;
-  void set_schedule(TaskSchedule schedule, const TaskScheduleOptions& options, Callback<void> done) const;
-  // Reads the schedules with their options, in the order of their names.
+  // Reads the schedules with their errors, in the order of their names.
   Result<std::vector<TaskScheduleInfo>> schedules() const;
   void schedules(Callback<std::vector<TaskScheduleInfo>> done) const;
   // The tasks of earlier ticks stay. Errors: NotFound.
@@ -258,24 +269,11 @@ class WITAN_API TaskQueue {
 
   // Runs tasks until `stop` is requested, over any number of lost leases. Returns when all handlers have returned. A
   // task spends no attempt if its handler fails, or the process is killed, after that request. A handler that ignores
-  // the loss of its attempt keeps its thread, and the worker takes one task less meanwhile; see with_spare_threads()
-  // and with_hang_handler(). Errors, as far as keep_trying() does not cover them: Invalid for wrong options or
-  // credentials, and if the rule throws or returns a wrong index; Exhausted without threads or quota; Refused without
-  // permissions; Unavailable or Exhausted if the last outcomes could not be stored.
+  // the loss of its attempt keeps its thread, and the worker takes one task less meanwhile; see spare_threads and
+  // on_hang in WorkOptions. Errors: Invalid for wrong options, and if the rule throws or returns a wrong index;
+  // Exhausted without threads; at the start, those that keep_trying() covers; Unavailable or Exhausted if the last
+  // outcomes could not be stored.
   Result<> work(const std::stop_token& stop, const TaskHandler& handler, const WorkOptions& options = {}) const;
-  // Returns the same queue, whose work() calls `on_start` as a callback when the cluster has accepted the worker.
-  [[nodiscard]] TaskQueue with_start_notice(std::function<void()> on_start) const;
-  // Returns the same queue, whose work() has `count` further threads, 1,024 at most. Each one takes the place of a
-  // handler that ignores the loss of its attempt, so more handlers than the capacity can run at once.
-  [[nodiscard]] TaskQueue with_spare_threads(int count) const;
-  // Returns the same queue, for a process that a supervisor restarts. A handler *hangs* if it still runs 5 s after its
-  // timeout, or after the grace of a stop. The worker then lets its other handlers finish, leaves the queue, and calls
-  // `on_hang` on the thread of work(). `on_hang` should end the process, because work() still waits for all handlers.
-  // The argument is the result of work(), which is Timeout if the worker has left without a stop or another error.
-  [[nodiscard]] TaskQueue with_hang_handler(std::function<void(const Result<>&)> on_hang) const;
-  // Returns the same queue, in which only the timeout makes a handler hang. So a stop waits for each handler until 5 s
-  // after its timeout, although the grace has ended.
-  [[nodiscard]] TaskQueue with_patient_stop() const;
 
  private:
   std::shared_ptr<library::TaskQueueState> state_;

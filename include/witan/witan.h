@@ -1,19 +1,30 @@
-// The basic headers of the client library. Begin with client.h, which also explains results, threads and lifetimes.
-//
-// Include barrier.h, causes.h, config.h, keys.h, messenger.h, participant.h, placement.h, router.h, semaphore.h,
-// shared_mutex.h and tasks.h by name. They declare common names such as Config and Task, which would clash with those
-// of a program that says `using namespace witan`.
+// All headers of the client library. Begin with client.h, which also explains results, threads and lifetimes.
 #pragma once
 
+#include "witan/barrier.h"
 #include "witan/cache.h"
+#include "witan/callable.h"
 #include "witan/client.h"
+#include "witan/config.h"
 #include "witan/context.h"
 #include "witan/counter.h"
+#include "witan/data_versions.h"
 #include "witan/election.h"
+#include "witan/exit.h"
 #include "witan/group.h"
-#include "witan/holding.h"
+#include "witan/messenger.h"
 #include "witan/mutex.h"
+#include "witan/participant.h"
+#include "witan/placement.h"
+#include "witan/placement_weights.h"
 #include "witan/registry.h"
 #include "witan/result.h"
+#include "witan/router.h"
+#include "witan/samples.h"
+#include "witan/semaphore.h"
 #include "witan/session.h"
+#include "witan/shared_mutex.h"
+#include "witan/tasks.h"
+#include "witan/testing.h"
+#include "witan/troubles.h"
 #include "witan/wait.h"

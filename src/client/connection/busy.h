@@ -2,15 +2,11 @@
 #pragma once
 
 #include <string>
-#include <string_view>
 
 #include "client/connection/session.h"
 #include "foundation/base/result.h"
 
 namespace witan::client {
-
-// The text carries the difference, because the binary interface leaves no room for a further field of Error.
-inline constexpr std::string_view kBusySuffix = ", and the wait has ended";
 
 // `was_seen`: the last answer of a server has shown the obstacle. That answer counts only while the servers work.
 inline Error wait_ended(const Session& session, const std::string& obstacle, bool was_seen) {
@@ -18,7 +14,7 @@ inline Error wait_ended(const Session& session, const std::string& obstacle, boo
   if (cause && cause->code == Code::Exhausted)
     return {Code::Timeout, "the session got no lease in time: " + cause->message};
   if (was_seen && !cause && session.api().channel().connected()) {
-    return {Code::Timeout, obstacle + std::string(kBusySuffix)};
+    return {Code::Timeout, obstacle + ", and the wait has ended", Error::Kind::Busy};
   }
   return {Code::Timeout, obstacle + ", or no server answered in time" + (cause ? ": " + cause->message : "")};
 }

@@ -17,6 +17,7 @@ namespace {
 constexpr Duration kShortestTransaction = milliseconds(500);
 constexpr int kPatience = 3;            // conflicts of a batch before its session asks the others to pause
 constexpr Duration kCalm = seconds(4);  // the pauses are reset after this time without a waiting session
+constexpr Revision kNoRevision = -1;    // no key has this mod revision
 constexpr char kLeaseEnded[] = "the lease ended before the outcome of the increment was known";
 constexpr size_t kLongestQuotation = 100;  // bytes of a key's value in an error text
 
@@ -130,10 +131,24 @@ void Counter::attempt() {
   if (rest <= Duration::zero()) {
     return on_error({Code::Unavailable, fmt::format("the time was up before the counter {} could be changed", key_)});
   }
-  session_.with_lease(rest, guard_.wrap([this](const Result<LeaseId>& lease) {
+  session_.with_lease(rest, guard_.wrap([this, rest](const Result<LeaseId>& lease) {
     if (!lease) return on_error(lease.error());
-    send(*lease);
+    *lease == checked_lease_ ? send(*lease) : read_restored(*lease, rest / 2);
   }));
+}
+
+// A restore that may have lost increments ends all leases, so one read for each lease finds every such restore.
+void Counter::read_restored(LeaseId lease, Duration timeout) {
+  auto on_read = [this, lease](const Result<RangeResponse>& response) {
+    // The read has changed nothing, so its error must not leave the batch in doubt.
+    if (!response && is_passing(response.error())) return on_error({Code::Unavailable, response.error().message});
+    if (!response) return on_error(response.error());
+    checked_lease_ = lease;
+    // The next transaction then fails, and on_conflict() examines the stored value.
+    if (std::exchange(restored_, response->restored) != response->restored) value_revision_ = kNoRevision;
+    attempt();
+  };
+  session_.api().range({.key = key_, .count_only = true, .with_restored = true}, timeout, guard_.wrap(on_read));
 }
 
 void Counter::send(LeaseId lease) {
@@ -188,6 +203,7 @@ TxnRequest Counter::request(std::optional<int64_t> sum) const {
 void Counter::on_added(const TxnResponse& response, int64_t sum) {
   value_revision_ = response.header.revision;
   marker_revision_ = response.header.revision;
+  last_added_ = response.header.revision;
   finish(std::exchange(value_, sum), yield(response.range(2)));
 }
 
@@ -210,6 +226,16 @@ void Counter::on_conflict(const TxnResponse& response) {
   if (marker_revision_ != 0) unsure_ = false;
   changed_ = unsure_;  // the lease may have expired unnoticed, which deletes the marker
   if (!value) return fail_all(value.error());
+  // An absent counter may be younger than the backup, which only an object that has used the counter can know.
+  const Revision written = value_revision_ != 0 ? value_revision_ : last_added_;
+  if (written != 0 && written <= restored_) {
+    value_revision_ = kNoRevision;
+    return fail_all(
+        {Code::Refused, fmt::format("a restore may have rolled the counter {0} back to {1}, so it would repeat "
+                                    "numbers: store the highest number that it may have given out, with "
+                                    "`witan put {0} NUMBER`",
+                                    key_, value_)});
+  }
   ++conflicts_;
   attempt();
 }

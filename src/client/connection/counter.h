@@ -37,7 +37,7 @@ class Counter {
   // while others are under way are combined into one transaction. Errors:
   //   Unknown  the increment counts once or not at all
   //   Invalid  the key contains something else than a number
-  //   Refused  the sum would not fit into 64 bits
+  //   Refused  the sum would not fit into 64 bits, or a restore may have rolled the counter back
   //   others   certainly not done; as returned by the server
   void add(int64_t n, Function<void(Result<int64_t>)> done);
   // Reads the value. Errors: Invalid as above; otherwise those of Api::range.
@@ -52,6 +52,7 @@ class Counter {
 
   void begin();
   void attempt();
+  void read_restored(LeaseId lease, Duration timeout);
   void send(LeaseId lease);
   std::optional<int64_t> sum() const;
   TxnRequest request(std::optional<int64_t> sum) const;
@@ -87,6 +88,10 @@ class Counter {
   LeaseId lease_ = 0;             // owner of the marker; 0: there is none
   std::string marker_;            // the key that names the last batch of this counter
   Revision marker_revision_ = 0;  // mod_revision of marker_; 0: absent
+
+  LeaseId checked_lease_ = 0;  // during which restored_ was read
+  Revision restored_ = 0;      // as RangeResponse::restored
+  Revision last_added_ = 0;    // the revision of the last increment of this object
 
   Revision waiting_revision_ = 0;  // of the last session that was seen waiting
   Instant waiting_seen_;

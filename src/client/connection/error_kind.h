@@ -1,7 +1,7 @@
 // ErrorKind: identifies the errors of the etcd API that Error::code does not tell apart.
 //
-// On the wire, many errors share one gRPC status and differ only in their text. Error has no room for a further field,
-// because its layout is part of the binary interface. So one table maps the texts to kinds, and callers compare kinds.
+// On the wire, many errors share one gRPC status and differ only in their text. So one table maps the texts to
+// kinds, and callers compare kinds.
 #pragma once
 
 #include <cstdint>

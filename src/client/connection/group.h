@@ -112,8 +112,9 @@ class Group {
   bool joins() const { return session_ != nullptr && !session_->closed(); }
   std::string value() const { return entry_.address + "\n" + entry_.data; }
 
-  // A full quota delays even the first join, so the group always counts as running.
-  bool waits_after(const Error& error) const { return api_.resumption().waits(error, Life::Running); }
+  bool waits_after(const Error& error) const {
+    return api_.resumption().waits(error, view_.number == 0 ? Life::Starting : Life::Running);
+  }
 
   template <class Next>
   auto then(Next next);

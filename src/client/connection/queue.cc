@@ -193,10 +193,10 @@ class Queue::Attempt {
     limit_denial(error);
   }
 
-  // A key that the attempt may neither use nor delete would block the queue for as long as the program keeps trying.
+  // A key that the attempt may neither use nor delete would block the queue for as long as the program runs.
   void limit_denial(const Error& error) {
     const bool may_have_key = created_ != 0 || unresolved_;
-    if (!may_have_key || !api().resumption().keeps_trying() || error_kind(error) != ErrorKind::PermissionDenied) return;
+    if (!may_have_key || error_kind(error) != ErrorKind::PermissionDenied) return;
     if (!denied_since_) denied_since_ = loop().now();
     if (loop().now() - *denied_since_ >= kLongestDenial) session().give_up(lease_);
   }

@@ -24,6 +24,7 @@ void RangeFollower::restart() {
 
 void RangeFollower::on_page(Result<RangeResponse> page) {
   if (!page) return stop(page.error());
+  life_ = Life::Running;
   revision_ = pager_->revision();
   restored_ = page->restored;
   for (KeyValue& kv : page->kvs) handlers_.on_change({.kv = std::move(kv), .prev_kv = {}});
@@ -57,7 +58,7 @@ void RangeFollower::stop(const Error& error) {
   watch_.reset();
   backlog_.clear();
   timer_.start(api_.pause(backoff_), [this, error] {
-    const bool waits = !handlers_.ends_at_refusal && api_.resumption().waits(error, Life::Running);
+    const bool waits = !handlers_.ends_at_refusal && api_.resumption().waits(error, life_);
     if (error.code == Code::OutOfRange || is_passing(error) || waits) return handlers_.on_stale();
     handlers_.on_error(error);
   });

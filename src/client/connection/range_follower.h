@@ -60,6 +60,7 @@ class RangeFollower {
   Handlers handlers_;
   Revision revision_ = 0;  // of all pages, and then of the last change in backlog_; 0: no page has arrived
   Revision restored_ = 0;
+  Life life_ = Life::Starting;
   std::optional<Pager> pager_;
   std::unique_ptr<ViewWatch> watch_;  // null until the last page has arrived
   std::deque<Event> backlog_;

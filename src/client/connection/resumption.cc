@@ -21,8 +21,8 @@ Setback setback_of(const Error& error) {
 bool Resumption::waits(const Error& error, Life life) const {
   switch (setback_of(error)) {
     case Setback::Outage: return true;
-    case Setback::Limit: return keeps_trying_ || life == Life::Running;
-    case Setback::Access: return keeps_trying_;
+    case Setback::Limit:
+    case Setback::Access: return keeps_trying_ || life == Life::Running;
     case Setback::Fault: return false;
   }
   return false;

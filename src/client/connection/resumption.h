@@ -1,13 +1,14 @@
 // Resumption: decides for every long-lived object of a client whether the object waits after an error, or ends.
 //
-//   setback    while the object starts    after it has run    with keep_trying()
-//   Outage     waits                      waits               waits
-//   Limit      ends                       waits               waits
-//   Access     ends                       ends                waits
-//   Fault      ends                       ends                ends
+//   setback    while the object starts       after it has started
+//   Outage     waits                         waits
+//   Limit      ends, unless keep_trying()    waits
+//   Access     ends, unless keep_trying()    waits
+//   Fault      ends                          ends
 //
-// The first two columns end objects whose cause may pass, because programs of the releases rely on these errors. An
-// object that cannot report an end, such as a session or a cache, always waits. The rule does not cover single calls.
+// A rejection at the start most likely comes from a wrong grant, which the person who starts the program can correct.
+// An object that cannot report an end, such as a session or a cache, always waits. The rule does not cover single
+// calls.
 #pragma once
 
 #include <cstdint>

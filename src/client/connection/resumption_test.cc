@@ -21,7 +21,7 @@ namespace witan::client::resumption_test {
 
 using Writes = FakeEtcd::Writes;
 
-// The three columns of the table in resumption.h: "w" for waits, and "e" for ends.
+// At the start, after the start, and with keep_trying(): "w" for waits, and "e" for ends.
 std::string row_of(const Error& error) {
   Resumption rule;
   const auto cell = [&](Life life) { return rule.waits(error, life) ? 'w' : 'e'; };
@@ -41,12 +41,12 @@ TEST(ResumptionRuleTest, EachErrorHasItsRow) {
       {{Code::Exhausted, "etcdserver: mvcc: database space exceeded"}, "eww"},
       {{Code::Exhausted, "witan: database space exceeded for a prefix with a quota"}, "eww"},
       {{Code::Exhausted, "witan: this user has too many leases (--user-leases)"}, "eww"},
-      {{Code::Refused, "etcdserver: permission denied; shop may not write /a"}, "eew"},
-      {{Code::Refused, "there is no version of /c: etcdserver: permission denied"}, "eew"},
-      {{Code::Refused, "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token"}, "eew"},
-      {{Code::Refused, "witan: this user has too many watchers (--user-watchers)"}, "eew"},
-      {{Code::Invalid, "etcdserver: authentication failed, invalid user ID or password: check"}, "eew"},
-      {{Code::Invalid, env::tls_rejection("certificate expired", "renew it")}, "eew"},
+      {{Code::Refused, "etcdserver: permission denied; shop may not write /a"}, "eww"},
+      {{Code::Refused, "there is no version of /c: etcdserver: permission denied"}, "eww"},
+      {{Code::Refused, "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token"}, "eww"},
+      {{Code::Refused, "witan: this user has too many watchers (--user-watchers)"}, "eww"},
+      {{Code::Invalid, "etcdserver: authentication failed, invalid user ID or password: check"}, "eww"},
+      {{Code::Invalid, env::tls_rejection("certificate expired", "renew it")}, "eww"},
       {{Code::Exhausted, "grpc: received message larger than max (9 vs. 8)"}, "eee"},
       {{Code::Invalid, "etcdserver: request is too large"}, "eee"},
       {{Code::Refused, "the key /l/x has no lease"}, "eee"},
@@ -199,12 +199,13 @@ TEST_P(ResumptionTest, RestoreDuringASetbackEndsOnlyTheWatch) {
   EXPECT_EQ(app_->ends, "w");
 }
 
-TEST_P(ResumptionTest, WithoutTheOptionOnlyALossOfAccessEndsRunningObjects) {
+TEST_P(ResumptionTest, ObjectsThatHaveStartedContinueWithoutTheOption) {
   start();
   set(GetParam(), true);
   settle();
-  const bool ends = GetParam() == Cause::Right || GetParam() == Cause::Password;
-  EXPECT_EQ(app_->ends.size(), ends ? 5U : 0U) << app_->ends;
+  set(GetParam(), false);
+  expect_work("a");
+  EXPECT_EQ(app_->ends, "");
 }
 
 TEST_P(ResumptionTest, WaitForACacheOutlastsASetback) {

@@ -42,6 +42,7 @@ Session::Session(Api& api, const SessionOptions& options)
 Session::~Session() {
   api_.sessions_.erase(id_);
   if (lease_ != 0) revoke_in_order();
+  revoke_postponed();
   listeners_.clear();
   cancel_timers();
 }
@@ -161,13 +162,31 @@ void Session::lose(Revoke revoke_it) {
   const LeaseId lost = std::exchange(lease_, 0);
   deadline_ = {};
   cancel_timers();
-  if (revoke_it == Revoke::Yes) revoke(lost);
   if (!closed_) set_timer(api_.loop().now() + api_.pause(backoff_), &Session::grant);
   notify(&LeaseListener::on_lost, lost);
+  if (revoke_it == Revoke::Yes && !postponed_.contains(lost)) revoke(lost);
 }
 
+void Session::resume_revocation(LeaseId lost) {
+  const auto found = postponed_.find(lost);
+  if (found == postponed_.end()) return;  // the session has ended
+  --found->second;
+  if (found->second > 0) return;
+  postponed_.erase(found);
+  revoke(lost);
+}
+
+void Session::revoke_postponed() {
+  for (const auto& [lost, listeners] : std::exchange(postponed_, {})) revoke(lost);
+}
+
+// A cluster that returns from an outage gives each lease its time again, however long the outage was.
 void Session::revoke(LeaseId lease) {
-  api_.revoke({.id = lease}, seconds(ttl_), [](const Result<LeaseRevokeResponse>&) {});
+  auto repeat = [this, lease](const Result<LeaseRevokeResponse>& response) {
+    if (response || closed_ || setback_of(response.error()) != Setback::Outage) return;
+    api_.loop().call_at(api_.loop().now() + kShortestTimeout, guard_.wrap([this, lease] { revoke(lease); }));
+  };
+  api_.revoke({.id = lease}, seconds(ttl_), guard_.wrap(repeat));
 }
 
 void Session::revoke_in_order() {
@@ -186,8 +205,10 @@ void Session::close() {
     revoke_in_order();
     lose(Revoke::No);
   }
+  revoke_postponed();
   queue_->close();
   end_waits();
+  for (Task& task : std::exchange(on_close_, {})) task();
 }
 
 void Session::set_timer(Instant when, void (Session::*step)()) {

@@ -5,6 +5,8 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <utility>
+#include <vector>
 
 #include "client/connection/api.h"
 #include "client/connection/backoff.h"
@@ -57,6 +59,10 @@ class Session {
   // Loses the lease in a later turn, unless the lease is lost by then. Servers renew a lease even if its keys are
   // denied, so only this call removes a key that the client may not delete any more.
   void give_up(LeaseId lease);
+  // The session revokes a lost lease, so that nobody waits for its expiry, and repeats that request until a server
+  // responds. A listener may postpone the revocation in on_lost, and must then resume it exactly once.
+  void postpone_revocation(LeaseId lost) { ++postponed_[lost]; }
+  void resume_revocation(LeaseId lost);
   // Calls `done` as soon as the session holds a lease. Errors: Unavailable after `timeout`, or if the session is
   // closed; the error of LeaseListener::on_refused. The destructor of the session drops `done`.
   void with_lease(Duration timeout, Function<void(Result<LeaseId>)> done);
@@ -80,6 +86,8 @@ class Session {
   // keys. The session requests no further lease.
   void close();
   bool closed() const { return closed_; }
+  // Runs `task` in close(), or now if the session is closed.
+  void on_close(Task task) { closed_ ? task() : void(on_close_.push_back(std::move(task))); }
 
   // Sets `use_reserve` in later requests for a lease, and for a place in queue().
   void use_reserve() { uses_reserve_ = true; }
@@ -103,6 +111,7 @@ class Session {
   enum class Revoke : uint8_t { No, Yes };
   void lose(Revoke revoke_it);
   void revoke(LeaseId lease);
+  void revoke_postponed();
   // Revokes lease_ at the end of the session, after the last writes of the listeners.
   void revoke_in_order();
   void set_timer(Instant when, void (Session::*step)());
@@ -119,13 +128,15 @@ class Session {
   HeldKeys held_keys_;
   InstanceSlots instance_slots_;
   LeaseId lease_ = 0;
-  uint64_t restores_ = 0;        // Api::restores() when lease_ was granted
-  Instant deadline_;             // of lease_
-  env::TimerId timer_ = 0;       // for the next grant or keep-alive; 0: its answer is due
-  env::TimerId loss_timer_ = 0;  // at deadline_
+  uint64_t restores_ = 0;             // Api::restores() when lease_ was granted
+  Instant deadline_;                  // of lease_
+  env::TimerId timer_ = 0;            // for the next grant or keep-alive; 0: its answer is due
+  env::TimerId loss_timer_ = 0;       // at deadline_
+  std::map<LeaseId, int> postponed_;  // the number of listeners that still need each lost lease
   Backoff backoff_;
   std::optional<Error> last_error_;
   bool closed_ = false;
+  std::vector<Task> on_close_;
   bool uses_reserve_ = false;
   std::map<ListenerId, std::shared_ptr<LeaseListener>> listeners_;
   ListenerId last_listener_ = 0;

@@ -20,6 +20,7 @@ void Troubles::extend(std::optional<Series>& series, Duration lasting, const Err
 }
 
 void Troubles::report(const Error& error) {
+  if (listeners_.empty() && default_listener_) default_listener_(error);
   for (auto& [id, listener] : listeners_) listener(error);
 }
 

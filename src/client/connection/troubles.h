@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <utility>
 
 #include "client/connection/error_kind.h"
 #include "foundation/base/function.h"
@@ -34,6 +35,8 @@ class Troubles {
   using ListenerId = uint64_t;
   ListenerId listen(Function<void(const Error&)> listener);
   void unlisten(ListenerId id) { listeners_.erase(id); }
+  // Sets the listener that gets the reports while there is no other one.
+  void set_default_listener(Function<void(const Error&)> listener) { default_listener_ = std::move(listener); }
 
   // An attempt failed because of the client's password, certificate, rights or limits.
   void on_refusal(const Error& error) { extend(refusals_, kLastingRefusal, error); }
@@ -65,6 +68,7 @@ class Troubles {
   std::optional<Series> refusals_;
   std::optional<Series> outage_;
   std::map<ListenerId, Function<void(const Error&)>> listeners_;
+  Function<void(const Error&)> default_listener_;
   ListenerId last_listener_ = 0;
 };
 

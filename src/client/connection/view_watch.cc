@@ -53,7 +53,7 @@ void ViewWatch::resume() {
                              .own_stream = options_.own_stream,
                              .in_parts = options_.in_parts,
                              .prefixes = options_.prefixes,
-                             .hides_nothing = options_.hides_nothing,
+                             .hides_nothing = true,  // a view that lacks a change would be wrong
                              .restores = restores_};
   watch_ = std::make_unique<Watch>(api_, options, std::move(handlers));
 }

@@ -53,7 +53,6 @@ struct ViewOptions {
   Duration check_interval = seconds(3);  // between two reads of the cluster's revision
   Duration check_timeout = seconds(5);
   std::vector<std::string> prefixes{};  // as in WatchCreateRequest; `key` must have one of them
-  bool hides_nothing = false;           // as in WatchCreateRequest
 };
 
 struct ViewBatch {

@@ -154,7 +154,8 @@ TEST_F(ViewWatchTest, RefusedWatchReachesTheOwnerOfARangeFollower) {
                          {.on_change = [](const Event&) {},
                           .on_current = [] {},
                           .on_stale = [] {},
-                          .on_error = [&](const Error& error) { code = error.code; }});
+                          .on_error = [&](const Error& error) { code = error.code; },
+                          .ends_at_refusal = true});
   settle();
   EXPECT_EQ(code, Code::Refused);
 }

@@ -34,9 +34,10 @@ endif()
 # The library for programs outside this repository. packaging/ installs it.
 add_library(witan_shared SHARED $<TARGET_OBJECTS:witan_client_library>)
 add_library(witan::witan ALIAS witan_shared)
-# The soname names the first release with this binary interface, so that programs of that release keep running.
+# Each release has its own binary interface.
 set_target_properties(witan_shared PROPERTIES
-  OUTPUT_NAME witan EXPORT_NAME witan VERSION ${PROJECT_VERSION} SOVERSION 0.1.0 LINKER_LANGUAGE CXX)
+  OUTPUT_NAME witan EXPORT_NAME witan VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR}
+  LINKER_LANGUAGE CXX)
 target_link_libraries(witan_shared PRIVATE witan_client_library)
 # nodelete: the library stays loaded after dlclose(), because its threads may still run.
 target_link_options(witan_shared PRIVATE
@@ -52,5 +53,5 @@ if(WITAN_PORTABLE)
   target_link_options(witan_shared PRIVATE -Wl,--wrap=_ZNSt18condition_variable4waitERSt11unique_lockISt5mutexE)
   set_source_files_properties(old_runtime.cc PROPERTIES COMPILE_OPTIONS -fno-lto) # keeps its .symver with its call
 endif()
-target_compile_features(witan_shared INTERFACE cxx_std_20)
+target_compile_features(witan_shared INTERFACE cxx_std_23)
 target_include_directories(witan_shared SYSTEM INTERFACE "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>")

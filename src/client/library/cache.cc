@@ -2,7 +2,6 @@
 
 #include <atomic>
 #include <cstddef>
-#include <functional>
 #include <future>
 #include <memory>
 #include <mutex>
@@ -27,7 +26,7 @@ namespace witan {
 namespace library {
 namespace {
 
-using OnChanges = std::function<void(const Changes&)>;
+using OnChanges = Callable<void(const Changes&)>;
 
 Entry entry_of(const client::Item& item) {
   return {std::string(item.key()), std::string(item.value()), item.create_revision(), item.mod_revision(),
@@ -209,7 +208,7 @@ Result<> CacheState::wait_for(client::Revision revision, const Wait& wait) {
 
 }  // namespace library
 
-Cache::Cache(const Client& client, std::string prefix, std::function<void(const Changes&)> on_changes)
+Cache::Cache(const Client& client, std::string prefix, Callable<void(const Changes&)> on_changes)
     : state_(std::make_shared<library::CacheState>(client.engine_, std::move(prefix), std::move(on_changes))) {}
 
 Result<Entry> Cache::get(std::string_view key) const {

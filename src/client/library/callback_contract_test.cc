@@ -49,9 +49,9 @@ std::string public_part_of(const std::string& header) {
   return code;
 }
 
-// Replaces each std::function<...> and Callback<...> by the word FUNCTION.
+// Replaces each Callable<...> and Callback<...> by the word FUNCTION.
 std::string with_plain_types(std::string code) {
-  for (const std::string_view type : {"std::function<", "Callback<"}) {
+  for (const std::string_view type : {"Callable<", "Callback<"}) {
     for (size_t start = code.find(type); start != std::string::npos; start = code.find(type)) {
       size_t end = start + type.size();
       for (int depth = 1; depth > 0; ++end) depth += (code.at(end) == '<' ? 1 : 0) - (code.at(end) == '>' ? 1 : 0);
@@ -77,6 +77,7 @@ std::multiset<std::string> places_in_headers() {
   std::string types = "FUNCTION";
   const std::regex alias(R"(using (\w+) = +FUNCTION)");
   for (const auto& file : std::filesystem::directory_iterator(WITAN_HEADERS)) {
+    if (file.path().filename() == "callable.h") continue;
     const std::string& code = headers[file.path().filename()] = ";" + with_plain_types(public_part_of(text_of(file)));
     for (std::sregex_iterator found(code.begin(), code.end(), alias); found != std::sregex_iterator(); ++found) {
       types += "|" + found->str(1);

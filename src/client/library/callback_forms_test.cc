@@ -12,9 +12,7 @@
 
 #include <gtest/gtest.h>
 
-#include "witan/causes.h"
 #include "witan/exit.h"
-#include "witan/keys.h"
 #include "witan/tasks.h"
 #include "witan/testing.h"
 #include "witan/witan.h"
@@ -109,17 +107,17 @@ TEST_F(CallbackFormsTest, WaitsOutliveTheirCacheAndQueue) {
 TEST_F(CallbackFormsTest, ClosedSessionFreesItsLockAndReportsNoLoss) {
   const Watch losses = session.watch_losses([] { ADD_FAILURE() << "the end of a session is no loss"; });
   const Result<Lock> lock = Mutex(session, "/l").lock(30s);
-  EXPECT_TRUE(is_busy(Mutex(session, "/l").lock(0s).error()));
+  EXPECT_EQ(Mutex(session, "/l").lock(0s).error().kind, Error::Kind::Busy);
   session.close();
   ASSERT_TRUE(await_releases(client, 30s));
-  EXPECT_TRUE(list_page(client, {.prefix = "/l/"}).value().entries.empty());
+  EXPECT_TRUE(client.list_page({.prefix = "/l/"}).value().entries.empty());
   EXPECT_EQ(Mutex(session, "/l").lock(30s).error().code, Code::Unavailable);
 }
 
 TEST_F(CallbackFormsTest, SwapAndPopReturnThePreviousValue) {
-  EXPECT_EQ(swap_value(client, "/k", "1").value(), std::nullopt);
-  EXPECT_EQ(swap_value(client, "/k", "2").value().value_or(Entry()).value, "1");
-  EXPECT_EQ(pop_key(client, "/k").value().value_or(Entry()).value, "2");
+  EXPECT_EQ(client.swap("/k", "1").value(), std::nullopt);
+  EXPECT_EQ(client.swap("/k", "2").value().value_or(Entry()).value, "1");
+  EXPECT_EQ(client.pop("/k").value().value_or(Entry()).value, "2");
 }
 
 }  // namespace witan::callback_forms_test

@@ -10,7 +10,6 @@
 #include "witan/config.h"
 #include "witan/data_versions.h"
 #include "witan/exit.h"
-#include "witan/keys.h"
 #include "witan/messenger.h"
 #include "witan/participant.h"
 #include "witan/router.h"
@@ -44,10 +43,10 @@ std::vector<Row> rows_of_keys() {
       {"client.h put", kCallback, [](Stage& s) { s.client.put(s.name, "", s.session, s.hook); }},
       {"client.h erase", kCallback, [](Stage& s) { s.client.erase(s.name, s.hook); }},
       {"client.h watch", kCallback, [](Stage& s) { s.keep(s.client.watch(s.name, s.hook)); }},
-      {"keys.h list_page", kCallback, [](Stage& s) { list_page(s.client, {.prefix = s.name}, s.hook); }},
-      {"keys.h swap_value", kCallback, [](Stage& s) { swap_value(s.client, s.name, "", s.hook); }},
-      {"keys.h pop_key", kCallback, [](Stage& s) { pop_key(s.client, s.name, s.hook); }},
-      {"keys.h watch_keys", kCallback, [](Stage& s) { s.keep(watch_keys(s.client, {.key = s.name}, s.hook)); }},
+      {"client.h list_page", kCallback, [](Stage& s) { s.client.list_page({.prefix = s.name}, s.hook); }},
+      {"client.h swap", kCallback, [](Stage& s) { s.client.swap(s.name, "", s.hook); }},
+      {"client.h pop", kCallback, [](Stage& s) { s.client.pop(s.name, s.hook); }},
+      {"client.h watch", kCallback, [](Stage& s) { s.keep(s.client.watch({.key = s.name}, s.hook)); }},
       {"cache.h Cache", kCallback, [](Stage& s) { s.make<Cache>(s.client, s.name, s.hook); }},
       {"cache.h on_revision", kCallback,
        [](Stage& s) { s.keep(s.make<Cache>(s.client, s.name).on_revision(1, s.hook)); }},
@@ -188,7 +187,7 @@ void work(Stage& s, const TaskQueue& queue, const TaskHandler& handler, const Wo
 void hang(Stage& s) {
   auto end = std::make_shared<std::promise<void>>();
   const auto hanging = [ended = end->get_future().share()](TaskAttempt&) { return ended.wait(), Text(""); };
-  work(s, queue_with(s, {.id = "t", .max_attempts = 1, .timeout = 1ms}).with_hang_handler(s.hook), hanging);
+  work(s, queue_with(s, {.id = "t", .max_attempts = 1, .timeout = 1ms}), hanging, {.on_hang = s.hook});
   s.keep(std::move(end));  // its destructor ends the wait
 }
 
@@ -205,7 +204,6 @@ std::vector<Row> rows_of_tasks() {
       {"tasks.h cancel", kCallback, [](Stage& s) { queue_with(s).cancel("t", s.hook); }},
       {"tasks.h retry", kCallback, [](Stage& s) { queue_with(s).retry("t", s.hook); }},
       {"tasks.h schedule", kCallback, [](Stage& s) { queue_with(s).schedule(kSchedule, s.hook); }},
-      {"tasks.h set_schedule", kCallback, [](Stage& s) { queue_with(s).set_schedule(kSchedule, {}, s.hook); }},
       {"tasks.h schedules", kCallback, [](Stage& s) { queue_with(s).schedules(s.hook); }},
       {"tasks.h unschedule", kCallback, [](Stage& s) { queue_with(s).unschedule("s", s.hook); }},
       {"tasks.h wait", kCallback, [](Stage& s) { s.keep(queue_with(s).wait("none", Callback<TaskInfo>(s.hook))); }},
@@ -214,9 +212,8 @@ std::vector<Row> rows_of_tasks() {
       {"tasks.h work", kHandler, [](Stage& s) { work(s, queue_with(s), s.hook.returning(Text(""))); }},
       {"tasks.h rule", kHandler,
        [](Stage& s) { work(s, queue_with(s), succeed, {.rule = s.hook.returning(std::optional<size_t>(0))}); }},
-      {"tasks.h with_start_notice", kCallback,
-       [](Stage& s) { work(s, queue_with(s).with_start_notice(s.hook), succeed); }},
-      {"tasks.h with_hang_handler", kCallback, hang},
+      {"tasks.h on_start", kCallback, [](Stage& s) { work(s, queue_with(s), succeed, {.on_start = s.hook}); }},
+      {"tasks.h on_hang", kCallback, hang},
   };
 }
 
@@ -242,13 +239,14 @@ Participant participant(Stage& s, ParticipantOptions options = {.id = "a"}) {
   return {s.session, s.name, std::move(options)};
 }
 
-void take_part(Stage& s, const Participant& me, const TransitionHandler& handler = obey) {
-  s.run([me, handler](const std::stop_token& stop) { (void)me.run(stop, handler); });
+void take_part(Stage& s, const Participant& me, const TransitionHandler& handler = obey,
+               const RunOptions& options = {}) {
+  s.run([=](const std::stop_token& stop) { (void)me.run(stop, handler, options); });
 }
 
-void take_part_with_data(Stage& s, const Participant& me, const std::string& storage,
+void take_part_with_data(Stage& s, const Participant& me, const DataOptions& data,
                          const DataTransitionHandler& handler = obey) {
-  s.run([=](const std::stop_token& stop) { (void)me.run_with_data(stop, handler, {.storage = storage}); });
+  s.run([=](const std::stop_token& stop) { (void)me.run_with_data(stop, handler, data); });
 }
 
 Route primary_of(const Stage& s) { return Router(s.client, s.name).find("key", 60s).value(); }
@@ -278,18 +276,18 @@ void work_at_the_primary(Stage& s) {
 // The controller asks a holder for its version when the partition has lost its primary.
 void report_a_version(Stage& s) {
   DataVersions(placement_of(s, {.partitions = 1}, {.strict = true})).enable().value();
-  take_part_with_data(s, with_versions(participant(s), [](int) { return DataVersion(); }), "disk");
+  take_part_with_data(s, participant(s), {"disk", [](int) { return DataVersion(); }});
   primary_of(s);
   s.owners.pop_back();
-  take_part_with_data(s, with_versions(participant(s), s.hook.returning(Result<DataVersion>(DataVersion()))), "disk");
+  take_part_with_data(s, participant(s), {"disk", s.hook.returning(Result<DataVersion>(DataVersion()))});
   s.has_failed = [&s] { return s.hook.state->calls > 1; };  // the question is repeated
 }
 
 void replicate(Stage& s) {
   const Placement& strict = placement_of(s, {.partitions = 1, .replicas = 2}, {.strict = true});
-  take_part_with_data(s, participant(s), "disk");
+  take_part_with_data(s, participant(s), {"disk"});
   const HolderSet holders(strict, 0, primary_of(s).fencing_token);
-  take_part_with_data(s, participant(s, {.id = "b"}), "other", [holders](DataTransition& up) {
+  take_part_with_data(s, participant(s, {.id = "b"}), {"other"}, [holders](DataTransition& up) {
     return up.origin() == DataOrigin::Copy ? holders.admit(up.ticket()) : Result<>();
   });
   while (holders.read().value().holders.size() < 2) std::this_thread::sleep_for(10ms);
@@ -315,18 +313,20 @@ std::vector<Row> rows_of_participants() {
       {"participant.h run", kHandler,
        [](Stage& s) { placement_of(s), take_part(s, participant(s), s.hook.returning(Result<>())); }},
       {"participant.h run_with_data", kHandler,
-       [](Stage& s) { placement_of(s), take_part_with_data(s, participant(s), "disk", s.hook.returning(Result<>())); }},
+       [](Stage& s) {
+         placement_of(s), take_part_with_data(s, participant(s), {"disk"}, s.hook.returning(Result<>()));
+       }},
       {"participant.h on_notice", kCallback,
        [](Stage& s) { placement_of(s), take_part(s, participant(s, {.id = "a", .on_notice = s.hook})); }},
-      {"participant.h with_start_notice", kCallback,
-       [](Stage& s) { placement_of(s), take_part(s, participant(s).with_start_notice(s.hook)); }},
+      {"participant.h on_start", kCallback,
+       [](Stage& s) { placement_of(s), take_part(s, participant(s), obey, {.on_start = s.hook}); }},
       {"participant.h handle", kHandler,
        [](Stage& s) {
          const Messenger& messenger = serve(s, s.hook.returning(Text("")));
          router(s).call(messenger, "k", "m", "", 600s, {}, into(s.seen));
        }},
       {"participant.h work", kHandler, work_at_the_primary},
-      {"data_versions.h with_versions", kHandler, report_a_version},
+      {"participant.h read_version", kHandler, report_a_version},
   };
 }
 
@@ -347,8 +347,6 @@ std::vector<Row> rows_of_placements() {
       {"placement.h drain", kCallback, [](Stage& s) { s.keep(with_a_primary(s).drain("a", DrainOptions(), s.hook)); }},
       {"placement.h update", kInline,
        [](Stage& s) { s.run([&s, &made = placement_of(s)](const auto&) { (void)made.update(s.hook); }); }},
-      {"placement.h update_settings", kInline,
-       [](Stage& s) { s.run([&s, &made = placement_of(s)](const auto&) { (void)made.update_settings(s.hook); }); }},
       {"placement.h replicate", kInline, replicate},
       {"router.h subscribe", kCallback, [](Stage& s) { placement_of(s), s.keep(router(s).subscribe(s.hook)); }},
       {"router.h call", kCallback,

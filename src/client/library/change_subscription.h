@@ -1,4 +1,4 @@
-// ChangeSubscription: the watch behind Client::watch() and watch_keys().
+// ChangeSubscription: the watch behind Client::watch().
 #pragma once
 
 #include <atomic>
@@ -17,12 +17,11 @@
 namespace witan::library {
 
 // Delivers the changes of a range to the user. Lives on the loop. While the user is slow, the watch pauses, and later
-// continues from the next revision. `Batch` is Changes or KeyChanges.
-template <class Batch>
+// continues from the next revision.
 class ChangeSubscription final : public Subscription {
  public:
   ChangeSubscription(client::Api& api, client::WatchOptions options, Engine& engine, Cancelled cancelled,
-                     SharedCallback<Batch> on_changes)
+                     SharedCallback<Changes> on_changes)
       : api_(api), engine_(engine), options_(std::move(options)), cancelled_(std::move(cancelled)),
         on_changes_(std::move(on_changes)) {
     options_.resumes = true;
@@ -44,14 +43,14 @@ class ChangeSubscription final : public Subscription {
   void on_start(client::Revision revision) {
     if (started_) return;
     started_ = true;
-    deliver(Batch{.revision = revision}, 0);
+    deliver(Changes{.revision = revision}, 0);
   }
 
   void on_batch(client::WatchBatch batch) {
     options_.start = batch.revision + 1;
     options_.restores = api_.restores();
     if (batch.events.empty()) return;
-    Batch changes{.revision = batch.revision};
+    Changes changes{.revision = batch.revision};
     size_t size = 0;
     for (client::Event& event : batch.events) {
       size += event.kv.key.size() + event.kv.value.size();
@@ -63,7 +62,7 @@ class ChangeSubscription final : public Subscription {
     if (undelivered_ > kMostUndelivered) watch_.reset();
   }
 
-  void deliver(Result<Batch> changes, size_t size) {
+  void deliver(Result<Changes> changes, size_t size) {
     engine_.call_back([&engine = engine_, cancelled = cancelled_, on_changes = on_changes_,
                        changes = std::move(changes),
                        delivered = guard_.wrap([this, size] { on_delivered(size); })]() mutable {
@@ -82,20 +81,20 @@ class ChangeSubscription final : public Subscription {
   Engine& engine_;
   client::WatchOptions options_;  // `start` is the next revision, once there was a batch
   const Cancelled cancelled_;
-  const SharedCallback<Batch> on_changes_;
+  const SharedCallback<Changes> on_changes_;
   std::unique_ptr<client::Watch> watch_;  // null while the user is slow
   size_t undelivered_ = 0;                // bytes queued for the user's callback
   bool started_ = false;
   Guard guard_;
 };
 
-template <class Batch>
-Watch watch_changes(const std::shared_ptr<Engine>& engine, client::WatchOptions options, Callback<Batch> on_changes) {
+inline Watch watch_changes(const std::shared_ptr<Engine>& engine, client::WatchOptions options,
+                           Callback<Changes> on_changes) {
   if (engine->refuse(on_changes)) return {};
   const auto cancelled = std::make_shared<std::atomic<bool>>(false);
   auto subscribe = [options = std::move(options), &threads = *engine, cancelled,
                     callback = engine->adopt(std::move(on_changes))](client::Api& api) {
-    return std::make_unique<ChangeSubscription<Batch>>(api, options, threads, cancelled, callback);
+    return std::make_unique<ChangeSubscription>(api, options, threads, cancelled, callback);
   };
   return Access::watch(std::make_shared<WatchState>(engine, cancelled, std::move(subscribe)));
 }

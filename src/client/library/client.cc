@@ -110,9 +110,14 @@ Transaction Client::transaction() const {
 }
 
 Watch Client::watch(std::string prefix, Callback<Changes> on_changes, Revision start) const {
-  const library::Keys keys = library::keys_with(prefix);
-  return library::watch_changes(engine_, {.key = keys.first, .range_end = keys.end, .start = start},
-                                std::move(on_changes));
+  return watch({.key = std::move(prefix), .is_prefix = true, .start = start}, std::move(on_changes));
+}
+
+Watch Client::watch(const WatchQuery& query, Callback<Changes> on_changes) const {
+  const library::Keys keys = query.is_prefix ? library::keys_with(query.key) : library::Keys{query.key, ""};
+  return library::watch_changes(
+      engine_, {.key = keys.first, .range_end = keys.end, .start = query.start, .prev_kv = query.previous},
+      std::move(on_changes));
 }
 
 }  // namespace witan

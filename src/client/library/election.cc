@@ -99,7 +99,7 @@ void Election::campaign(std::string value, const Wait& wait, Callback<Leadership
                  std::move(done));
 }
 
-Result<> Election::run(std::string value, std::stop_token stop, const std::function<void(Leadership&)>& lead) const {
+Result<> Election::run(std::string value, std::stop_token stop, const Callable<void(Leadership&)>& lead) const {
   library::TermPace pace;
   for (client::Life life = client::Life::Starting; pace.await_turn(stop); life = client::Life::Running) {
     Result<client::Place> place = library::await(*session_, stop, library::first_place_wait(name_, value, life));

@@ -1,6 +1,5 @@
 // The calls by which a program learns that a session, a release or a callback has ended.
 #include <atomic>
-#include <functional>
 #include <future>
 #include <memory>
 #include <utility>
@@ -58,7 +57,7 @@ Result<> await_callbacks(const Client& client, std::chrono::nanoseconds timeout)
   return fail(Code::Timeout, "a callback of the client is still running");
 }
 
-Watch Session::watch_losses(std::function<void()> on_loss) const {
+Watch Session::watch_losses(Callable<void()> on_loss) const {
   library::Engine& engine = state_->engine();
   if (engine.refusal()) return {};
   const auto cancelled = std::make_shared<std::atomic<bool>>(false);

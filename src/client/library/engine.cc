@@ -9,6 +9,7 @@
 
 #include "client/library/engines.h"
 #include "client/library/signals_blocked.h"
+#include "client/library/user_code.h"
 #include "foundation/os/address_order.h"
 #include "foundation/os/fork_delay.h"
 #include "foundation/os/machine.h"
@@ -44,6 +45,7 @@ Engine::Engine(Result<ClientConfig> config, Duration timeout) : process_(::getpi
     return;
   }
   endpoints_ = config->endpoints;
+  logs_in_ = config->user.has_value();
   Result<os::TlsClient> tls = os::TlsClient::load_for_grpc(config->certificates);
   if (!tls) {
     start_error_ = std::move(tls).error();
@@ -57,6 +59,9 @@ Engine::Engine(Result<ClientConfig> config, Duration timeout) : process_(::getpi
     channel_ = std::make_unique<client::Channel>(*boot_loop_, *boot_network_, rng.fork("channel"));
     channel_->share_failures(os::failed_addresses());
     api_ = std::make_unique<client::Api>(*boot_loop_, *channel_, std::move(config.endpoints), rng.fork("api"));
+    // Standard error may block, so the thread of the callbacks writes.
+    api_->troubles().set_default_listener(
+        [this](const Error& error) { call_back([text = error.message] { print_line(text); }); });
     if (config.user) api_->set_user(*std::move(config.user));
   });
 }
@@ -110,7 +115,7 @@ std::vector<std::thread::id> Engine::threads_with_user_code() const {
 }
 
 void Engine::flush() {
-  wait<void>([](client::Api& api, Done<void> done) {
+  std::ignore = wait<void>([](client::Api& api, Done<void> done) {
     api.flush(kFlushTimeout, [done = std::move(done)]() mutable { done({}); });
   });
 }

@@ -7,7 +7,6 @@
 #include <sys/types.h>
 
 #include <atomic>
-#include <functional>
 #include <future>
 #include <memory>
 #include <optional>
@@ -102,7 +101,7 @@ class Engine {
   }
   // Passes the result of `call` to `callback`, on the callback thread.
   template <class T>
-  void begin(Call<T> call, std::function<void(Result<T>)> callback) {
+  void begin(Call<T> call, Callable<void(Result<T>)> callback) {
     if (refuse(callback)) return;
     start_call<T>(std::move(call), [this, callback = std::move(callback)](Result<T> result) mutable {
       call_back([callback = std::move(callback), result = std::move(result)]() mutable {
@@ -113,7 +112,7 @@ class Engine {
   // Passes the error of refusal() to `callback`; returns false if there is no error. In a forked child the callback
   // runs inside this call, because the child has no callback thread.
   template <class T>
-  bool refuse(const std::function<void(Result<T>)>& callback) {
+  bool refuse(const Callable<void(Result<T>)>& callback) {
     auto refused = refusal();
     if (!refused) return false;
     if (forked()) {
@@ -126,6 +125,12 @@ class Engine {
 
   Duration timeout() const { return timeout_; }
   const std::vector<env::Address>& endpoints() const { return endpoints_; }  // empty if they are invalid
+  // Whether the client uses TLS or logs in, so that the cluster does not serve everybody in plain text.
+  bool is_secured() const { return logs_in_ || uses_tls(); }
+  // Passes an event to the listeners of watch_troubles().
+  void report(Error error) {
+    post([error = std::move(error)](client::Api& api) { api.troubles().report(error); });
+  }
   LeaseStops& stops() { return stops_; }
 
   // ---- For client/library/engines.cc
@@ -149,6 +154,7 @@ class Engine {
   const pid_t process_;
   const Duration timeout_;
   std::vector<env::Address> endpoints_;  // constant after the construction
+  bool logs_in_ = false;                 // likewise
   std::optional<Error> start_error_;
   std::atomic<bool> exiting_ = false;
   std::shared_ptr<os::LoopThread> callbacks_;  // null if the thread could not be started

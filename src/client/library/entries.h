@@ -6,7 +6,6 @@
 
 #include "client/connection/messages.h"
 #include "witan/client.h"
-#include "witan/keys.h"
 
 namespace witan::library {
 
@@ -18,14 +17,10 @@ inline std::optional<Entry> to_entry(std::optional<client::KeyValue> kv) {
   return kv ? std::optional(to_entry(*std::move(kv))) : std::nullopt;
 }
 
-inline void add_event(Changes& batch, client::Event event) {
-  batch.changes.push_back({to_entry(std::move(event.kv)), event.type == client::EventType::Delete});
-}
-
 // A batch has whole revisions, so each change ends its revision until another change of that revision follows.
-inline void add_event(KeyChanges& batch, client::Event event) {
+inline void add_event(Changes& batch, client::Event event) {
   if (!batch.changes.empty()) {
-    KeyChange& last = batch.changes.back();
+    Change& last = batch.changes.back();
     last.ends_revision = last.entry.mod_revision != event.kv.mod_revision;
   }
   batch.changes.push_back({.entry = to_entry(std::move(event.kv)),

@@ -1,24 +1,16 @@
 #include "witan/holding.h"
 
-#include <string_view>
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "client/connection/busy.h"
 #include "client/library/holding_state.h"
-#include "witan/causes.h"
 
 namespace witan {
 namespace library {
-namespace {
-
-constexpr std::string_view kLostSuffix = " is lost";
-
-}  // namespace
 
 Error holding_lost(const client::Place& place) {
-  return {Code::Refused, fmt::format("nothing was changed, because {}{}", place.key, kLostSuffix)};
+  return {Code::Refused, fmt::format("nothing was changed, because {} is lost", place.key), Error::Kind::Lost};
 }
 
 std::shared_ptr<HoldingState> HoldingState::make(std::shared_ptr<SessionState> session, client::Place place,
@@ -55,14 +47,6 @@ void HoldingState::release() {
 
 }  // namespace library
 
-bool is_lost(const Error& error) {
-  return error.code == Code::Refused && error.message.ends_with(library::kLostSuffix);
-}
-
-bool is_busy(const Error& error) {
-  return error.code == Code::Timeout && error.message.ends_with(client::kBusySuffix) && !is_handler_error(error);
-}
-
 Holding::Holding(std::shared_ptr<library::HoldingState> state) : state_(std::move(state)) {}
 Holding::~Holding() = default;
 Holding::Holding(Holding&&) noexcept = default;
@@ -70,8 +54,8 @@ Holding& Holding::operator=(Holding&&) noexcept = default;
 
 const std::string& Holding::key() const { return state_->place.key; }
 Revision Holding::fencing_token() const { return state_->token; }
-std::chrono::nanoseconds Holding::remaining() const { return state_->remaining(); }
-std::stop_token Holding::stop_token() const { return state_->stop.get_token(); }
-void Holding::release() { state_->release(); }
+std::chrono::nanoseconds Holding::remaining() const { return watched(*state_).remaining(); }
+std::stop_token Holding::stop_token() const { return watched(*state_).stop.get_token(); }
+void Holding::release() { watched(*state_).release(); }
 
 }  // namespace witan

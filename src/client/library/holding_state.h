@@ -36,6 +36,7 @@ struct HoldingState {
   const client::Place place;
   const client::Revision token;
   std::stop_source stop;
+  std::atomic<bool> is_watched = false;  // the user has called a function that can tell of a loss
 
  private:
   const LeaseStops::StopId stop_id_;
@@ -43,7 +44,12 @@ struct HoldingState {
   std::atomic<bool> released_ = false;
 };
 
-// The error of a transaction whose holding is lost. witan::is_lost() recognizes the error.
+inline HoldingState& watched(HoldingState& state) {
+  state.is_watched = true;
+  return state;
+}
+
+// The error of a transaction whose holding is lost.
 Error holding_lost(const client::Place& place);
 
 }  // namespace witan::library

@@ -1,14 +1,13 @@
-#include "witan/keys.h"
-
+// The calls of Client for pages and for previous values.
 #include <algorithm>
 #include <memory>
 #include <utility>
 
 #include "client/connection/pager.h"
-#include "client/library/access.h"
-#include "client/library/change_subscription.h"
+#include "client/library/engine.h"
 #include "client/library/entries.h"
 #include "client/library/transaction_state.h"
+#include "witan/client.h"
 
 namespace witan {
 namespace library {
@@ -80,39 +79,25 @@ Call<std::optional<Entry>> pop_call(std::string key, Duration timeout) {
 }  // namespace
 }  // namespace library
 
-Result<Page> list_page(const Client& client, PageQuery query) {
-  library::Engine& engine = *library::Access::engine(client);
-  return engine.wait(library::page_call(std::move(query), engine.timeout()));
+Result<Page> Client::list_page(PageQuery query) const {
+  return engine_->wait(library::page_call(std::move(query), engine_->timeout()));
 }
-void list_page(const Client& client, PageQuery query, Callback<Page> done) {
-  library::Engine& engine = *library::Access::engine(client);
-  engine.begin(library::page_call(std::move(query), engine.timeout()), std::move(done));
+void Client::list_page(PageQuery query, Callback<Page> done) const {
+  engine_->begin(library::page_call(std::move(query), engine_->timeout()), std::move(done));
 }
 
-Result<std::optional<Entry>> swap_value(const Client& client, std::string key, std::string value) {
-  library::Engine& engine = *library::Access::engine(client);
-  return engine.wait(library::swap_call(std::move(key), std::move(value), engine.timeout()));
+Result<std::optional<Entry>> Client::swap(std::string key, std::string value) const {
+  return engine_->wait(library::swap_call(std::move(key), std::move(value), engine_->timeout()));
 }
-void swap_value(const Client& client, std::string key, std::string value, Callback<std::optional<Entry>> done) {
-  library::Engine& engine = *library::Access::engine(client);
-  engine.begin(library::swap_call(std::move(key), std::move(value), engine.timeout()), std::move(done));
+void Client::swap(std::string key, std::string value, Callback<std::optional<Entry>> done) const {
+  engine_->begin(library::swap_call(std::move(key), std::move(value), engine_->timeout()), std::move(done));
 }
 
-Result<std::optional<Entry>> pop_key(const Client& client, std::string key) {
-  library::Engine& engine = *library::Access::engine(client);
-  return engine.wait(library::pop_call(std::move(key), engine.timeout()));
+Result<std::optional<Entry>> Client::pop(std::string key) const {
+  return engine_->wait(library::pop_call(std::move(key), engine_->timeout()));
 }
-void pop_key(const Client& client, std::string key, Callback<std::optional<Entry>> done) {
-  library::Engine& engine = *library::Access::engine(client);
-  engine.begin(library::pop_call(std::move(key), engine.timeout()), std::move(done));
-}
-
-Watch watch_keys(const Client& client, const WatchQuery& query, Callback<KeyChanges> on_changes) {
-  const library::Keys keys = query.is_prefix ? library::keys_with(query.key) : library::Keys{query.key, ""};
-  return library::watch_changes(
-      library::Access::engine(client),
-      {.key = keys.first, .range_end = keys.end, .start = query.start, .prev_kv = query.previous},
-      std::move(on_changes));
+void Client::pop(std::string key, Callback<std::optional<Entry>> done) const {
+  engine_->begin(library::pop_call(std::move(key), engine_->timeout()), std::move(done));
 }
 
 }  // namespace witan

@@ -7,11 +7,11 @@
 #include "client/connection/api.h"
 #include "client/connection/guarded_service.h"
 #include "client/library/instance_cache.h"
-#include "witan/service_policy.h"
+#include "witan/registry.h"
 
 namespace witan::library {
 
-// A checked ServicePolicy.
+// The checked guard, cache file and weights of ServiceOptions.
 struct FollowPolicy {
   std::optional<registry::GuardRule> guard{};
   std::optional<InstanceCache> cache{};

@@ -61,9 +61,20 @@ Instance instance_of(client::InstanceEntry entry) {
                     .tags = std::move(entry.tags),
                     .node = std::move(entry.node),
                     .id = std::move(entry.id),
-                    .health = static_cast<Health>(entry.status)};
+                    .health = static_cast<Health>(entry.status),
+                    .weight = entry.weight};
   for (auto& [name, value] : entry.meta) instance.meta.emplace(std::move(name), std::move(value));
   return instance;
+}
+
+std::optional<registry::GuardRule> guard_rule_of(const ServiceOptions& options) {
+  if (!options.guard) return {};
+  return registry::GuardRule{options.guard->share_percent, options.guard->limit, options.guard->window};
+}
+
+Result<> check_guard(const ServiceOptions& options) {
+  const std::optional<registry::GuardRule> rule = guard_rule_of(options);
+  return rule ? rule->check() : Result<>();
 }
 
 // An instance set with the number of its view.
@@ -182,6 +193,7 @@ class ServiceState {
 
   Result<ServiceView> next(const ServiceView& known, const Wait& wait) const {
     if (auto refused = engine().refusal()) return *std::move(refused);
+    if (!validity_) return validity_.error();
     std::unique_lock lock(latest_->mutex);
     const auto differs = [&] { return latest_->current->number != known.number; };
     latest_->changed.wait_for(lock, wait.stop(), wait.limit(), [&] { return latest_->refusal || differs(); });
@@ -195,8 +207,10 @@ class ServiceState {
 
   Watch on_next(uint64_t known, Callback<ServiceView> done) const {
     return latest_->waits.add<ServiceView>(
-        source_->shared_engine(), [latest = latest_, known] { return latest->has_news(known); },
-        [latest = latest_, known] { return latest->news(known); }, std::move(done));
+        source_->shared_engine(),
+        [latest = latest_, known, is_valid = validity_.has_value()] { return !is_valid || latest->has_news(known); },
+        [latest = latest_, known, validity = validity_] { return validity ? latest->news(known) : validity.error(); },
+        std::move(done));
   }
 
   ServiceView view() const {
@@ -233,6 +247,7 @@ class ServiceState {
   // If no service has a choice, an instance that was reported as failed is better than none.
   Result<Pick> pick(std::optional<std::string_view> key) {
     if (auto refused = engine().refusal()) return *std::move(refused);
+    if (!validity_) return validity_.error();
     if (fallbacks_.empty() || has_own_choice()) return pick_own(key);
     for (const auto& fallback : fallbacks_) {
       if (!fallback->has_choice()) continue;
@@ -309,6 +324,7 @@ class ServiceState {
   const std::shared_ptr<RegistryState> source_;
   const std::string name_;
   const ServiceOptions options_;
+  const Result<> validity_ = check_guard(options_);
   const std::vector<std::shared_ptr<ServiceState>> fallbacks_;
   const std::optional<InstanceCache> cache_;
   const std::shared_ptr<LatestInstances> latest_ = std::make_shared<LatestInstances>();
@@ -316,7 +332,7 @@ class ServiceState {
   client::Picker picker_;
 };
 
-// The private parts of the handles, for witan/service_policy.h.
+// The private parts of the handles, for the functions of policy_follower.h.
 struct RegistryAccess {
   static Service service(const Registry& source, std::string name, ServiceOptions options,
                          const std::vector<Service>& fallbacks, FollowPolicy policy) {
@@ -327,9 +343,6 @@ struct RegistryAccess {
                                                   std::move(policy)));
   }
   static const ServiceState& state(const Service& service) { return *service.state_; }
-  static Registration registration(const Session& session, const client::RegistrationEntry& entry) {
-    return Registration(std::make_shared<RegistrationState>(Access::state(session), entry));
-  }
 };
 
 Service follow_with(const Registry& source, std::string name, FollowPolicy policy) {
@@ -345,18 +358,14 @@ Result<client::InstanceSet> confirmed_instances(const Service& service) {
 std::string Instance::endpoint() const { return env::Address{address, port}.text(); }
 
 Registration::Registration(const Session& session, const std::string& service, const Instance& instance,
-                           const Probe& probe)
-    : Registration(register_with_weight(session, service, instance, 1, probe)) {}
-
-Registration register_with_weight(const Session& session, const std::string& service, const Instance& instance,
-                                  uint16_t weight, const Probe& probe) {
+                           const Probe& probe) {
   client::RegistrationEntry entry{.service = library::record_of(service, instance),
                                   .probe = library::record_of(probe, instance.endpoint()),
                                   .status = library::status_of(instance.health),
                                   .token = os::random_seed(),
                                   .has_default_node = instance.node.empty()};
-  entry.service.weight = weight;
-  return library::RegistryAccess::registration(session, entry);
+  entry.service.weight = instance.weight;
+  state_ = std::make_shared<library::RegistrationState>(library::Access::state(session), entry);
 }
 
 void Registration::set_health(Health health, std::string note) const {
@@ -378,25 +387,17 @@ Registry::Registry(const Client& client)
           client.engine_, [](client::Api& api) { return std::make_unique<client::Registry>(api); })) {}
 
 Service::Service(const Registry& source, std::string name, ServiceOptions options)
-    : state_(std::make_shared<library::ServiceState>(source.state_, std::move(name), std::move(options))) {}
+    : Service(source, std::move(name), std::move(options), {}) {}
 
 Service::Service(const Registry& source, std::string name, ServiceOptions options,
-                 const std::vector<Service>& fallbacks)
-    : Service(library::RegistryAccess::service(source, std::move(name), std::move(options), fallbacks, {})) {}
-
-Result<Service> follow_service(const Registry& source, std::string name, ServiceOptions options,
-                               const ServicePolicy& policy, const std::vector<Service>& fallbacks) {
-  library::FollowPolicy checked{.weighted = policy.weighted};
-  if (policy.guard) {
-    checked.guard = {policy.guard->share_percent, policy.guard->limit, policy.guard->window};
-    TRY(checked.guard->check());
-  }
-  if (!policy.cache_file.empty()) checked.cached = checked.cache.emplace(policy.cache_file, name).read();
-  return library::RegistryAccess::service(source, std::move(name), std::move(options), fallbacks, std::move(checked));
+                 const std::vector<Service>& fallbacks) {
+  library::FollowPolicy policy{.weighted = options.weighted};
+  if (library::check_guard(options)) policy.guard = library::guard_rule_of(options);
+  if (!options.cache_file.empty()) policy.cached = policy.cache.emplace(options.cache_file, name).read();
+  *this = library::RegistryAccess::service(source, std::move(name), std::move(options), fallbacks, std::move(policy));
 }
 
-ServiceCondition condition_of(const Service& service) { return library::RegistryAccess::state(service).condition(); }
-
+ServiceCondition Service::condition() const { return state_->condition(); }
 Result<ServiceView> Service::next(const ServiceView& known, const Wait& wait) const {
   return state_->next(known, wait);
 }

@@ -165,7 +165,7 @@ void Transaction::commit(Callback<Revision> done) {
 }
 
 Transaction Holding::transaction() const {
-  const client::Place& place = state_->place;
+  const client::Place& place = watched(*state_).place;
   auto state = std::make_unique<library::TransactionState>(
       library::TransactionState{.engine = state_->session->shared_engine(), .holding = place, .holder = state_});
   state->request.compare.push_back(place.owns());

@@ -11,7 +11,7 @@
 
 namespace witan {
 
-Watch watch_troubles(const Client& client, std::function<void(const Error&)> on_trouble) {
+Watch watch_troubles(const Client& client, Callable<void(const Error&)> on_trouble) {
   const std::shared_ptr<library::Engine>& engine = library::Access::engine(client);
   Callback<void> callback = [on_trouble = std::move(on_trouble)](const Result<>& failed) {
     on_trouble(failed.error());

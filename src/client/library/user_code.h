@@ -10,6 +10,7 @@
 #include <exception>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include <fmt/format.h>
@@ -31,14 +32,17 @@ std::optional<std::string> exception_of(Code code) {
   }
 }
 
-// Prints the exception of the callback, if any, because no caller could take it. Uses write(), because the program may
-// hold the lock of stderr.
+// Writes to standard error. Uses write(), because the program may hold the lock of stderr.
+inline void print_line(std::string_view text) {
+  const std::string line = fmt::format("witan: {}\n", printable(text));
+  [[maybe_unused]] const ssize_t written = ::write(STDERR_FILENO, line.data(), line.size());
+}
+
+// Prints the exception of the callback, if any, because no caller could take it.
 template <class Callback, class... Arguments>
 void run_callback(const Callback& callback, Arguments&&... arguments) {
   const auto thrown = exception_of([&] { callback(std::forward<Arguments>(arguments)...); });
-  if (!thrown) return;
-  const std::string line = fmt::format("witan: a callback threw, and the program continues: {}\n", printable(*thrown));
-  [[maybe_unused]] const ssize_t written = ::write(STDERR_FILENO, line.data(), line.size());
+  if (thrown) print_line("a callback threw, and the program continues: " + *thrown);
 }
 
 // "<host>:<process id>"

@@ -7,15 +7,16 @@
 
 namespace witan {
 
-// The first call of an EVP function loads OpenSSL's providers, which adds 2.5 MiB to the memory of a client agent.
+// SHA-1 and SHA-256 avoid the EVP functions, whose first call loads OpenSSL's providers. Those add 2.5 MiB to the
+// memory of a client agent, and a host's configuration can make them fail.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+
 std::array<unsigned char, 20> sha1(std::string_view bytes) {
   std::array<unsigned char, 20> out{};
   SHA_CTX context;
-#pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
   CHECK(SHA1_Init(&context) == 1 && SHA1_Update(&context, bytes.data(), bytes.size()) == 1 &&
         SHA1_Final(out.data(), &context) == 1);
-#pragma GCC diagnostic pop
   return out;
 }
 
@@ -28,11 +29,8 @@ std::optional<Md5> md5(std::string_view bytes) {
 }
 
 struct Sha256::Context {
-  EVP_MD_CTX* evp = EVP_MD_CTX_new();
-  Context() { CHECK(evp != nullptr && EVP_DigestInit_ex(evp, EVP_sha256(), nullptr) == 1); }
-  ~Context() { EVP_MD_CTX_free(evp); }
-  Context(const Context&) = delete;
-  Context& operator=(const Context&) = delete;
+  Context() { CHECK(SHA256_Init(&state) == 1); }
+  SHA256_CTX state{};
 };
 
 Sha256::Sha256() : context_(std::make_unique<Context>()) {}
@@ -40,13 +38,14 @@ Sha256::~Sha256() = default;
 Sha256::Sha256(Sha256&&) noexcept = default;
 Sha256& Sha256::operator=(Sha256&&) noexcept = default;
 
-void Sha256::update(std::string_view bytes) { CHECK(EVP_DigestUpdate(context_->evp, bytes.data(), bytes.size()) == 1); }
+void Sha256::update(std::string_view bytes) { CHECK(SHA256_Update(&context_->state, bytes.data(), bytes.size()) == 1); }
 
 std::array<unsigned char, 32> Sha256::finish() {
   std::array<unsigned char, 32> out{};
-  unsigned int size = 0;
-  CHECK(EVP_DigestFinal_ex(context_->evp, out.data(), &size) == 1 && size == out.size());
+  CHECK(SHA256_Final(out.data(), &context_->state) == 1);
   return out;
 }
+
+#pragma GCC diagnostic pop
 
 }  // namespace witan

@@ -27,18 +27,18 @@ void ios_base_library_init() { static const ios_base::Init streams; }
 
 // The next two functions are behind std::atomic<int>::wait(), and so behind ~stop_callback(), which waits for a running
 // callback. Stop tokens pass between a program and the client library, so one of them may wait and the other wake. But
-// code of GCC 12 uses shared futexes, code of GCC 16 uses private ones, and a wake reaches only its own kind. So we
-// wake both kinds, and do not rely on being woken. The callers check their condition again after each return.
+// the program's runtime wakes only the waiters that it has counted itself, so a wait here also ends after 100 ms. The
+// callers check their condition again after each return.
 namespace __detail {
 
 __wait_result_type __wait_impl(const void* address, __wait_args_base& arguments) {
-  constexpr timespec kLongestWait{.tv_sec = 0, .tv_nsec = 100'000'000};  // only a program of an older GCC waits for it
+  constexpr timespec kLongestWait{.tv_sec = 0, .tv_nsec = 100'000'000};
   syscall(SYS_futex, address, FUTEX_WAIT_PRIVATE, static_cast<int>(arguments._M_old), &kLongestWait);
   return {};
 }
 
 void __notify_impl(const void* address, bool all, const __wait_args_base&) {
-  for (const int wake : {FUTEX_WAKE_PRIVATE, FUTEX_WAKE}) syscall(SYS_futex, address, wake, all ? INT_MAX : 1);
+  syscall(SYS_futex, address, FUTEX_WAKE_PRIVATE, all ? INT_MAX : 1);
 }
 
 }  // namespace __detail

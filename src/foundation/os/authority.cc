@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "foundation/base/x509.h"
+#include "foundation/os/certificate_files.h"
 
 namespace witan::os {
 namespace {
@@ -45,7 +46,7 @@ Result<CertifiedKey> make_certificate(const CertificateRequest& request, const C
   Signer signer;
   if (authority != nullptr) signer = TRY(signer_of(*authority));
   const x509::Key key(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"));
-  CHECK(key != nullptr);
+  if (key == nullptr) return fail(Code::Invalid, std::string(kUnusableOpenSsl));
   x509::Subject subject{.name = request.name, .key = key.get(), .begin = request.begin, .end = request.end};
   if (request.kind == CertificateRequest::Kind::Authority) subject.use = x509::Use::SignsLeaves;
   if (request.kind == CertificateRequest::Kind::Member) subject.use = x509::Use::ServerAndClient;

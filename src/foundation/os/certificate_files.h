@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "foundation/base/result.h"
@@ -45,6 +46,9 @@ struct CertificateTexts {
   std::string certificate;  // followed by its chain
   std::string key;
 };
+
+inline constexpr std::string_view kUnusableOpenSsl =
+    "OpenSSL offers no random bytes or no ciphers: check the providers in openssl.cnf, and the variable OPENSSL_CONF";
 
 enum class TlsUse : uint8_t { Client, Server };  // a server may also connect to other servers
 

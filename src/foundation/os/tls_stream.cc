@@ -233,13 +233,14 @@ TlsContext::TlsContext(std::vector<ClusterKey> keys) : keys_(std::move(keys)), c
   SSL_CTX_set_psk_find_session_callback(context_, find_key);
 }
 
-std::unique_ptr<TlsContext> TlsContext::without_certificates(TlsUse use, std::vector<ClusterKey> keys) {
+Result<std::unique_ptr<TlsContext>> TlsContext::without_certificates(TlsUse use, std::vector<ClusterKey> keys) {
   // The detached threads of a messenger may still close connections while the process exits.
   OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT, nullptr);
   ForkDelay::note_use_of_openssl();
   std::unique_ptr<TlsContext> context(new TlsContext(SSL_CTX_new(TLS_method()), std::move(keys)));
   SSL_CTX* ssl = context->get();
-  CHECK(ssl != nullptr && SSL_CTX_set_min_proto_version(ssl, TLS1_2_VERSION) == 1);
+  if (ssl == nullptr) return fail(Code::Invalid, std::string(kUnusableOpenSsl));
+  CHECK(SSL_CTX_set_min_proto_version(ssl, TLS1_2_VERSION) == 1);
   SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION);
   enable_policies(ssl);
   if (use == TlsUse::Server) prepare_server(ssl, !context->keys_.empty());
@@ -247,13 +248,13 @@ std::unique_ptr<TlsContext> TlsContext::without_certificates(TlsUse use, std::ve
 }
 
 Result<std::unique_ptr<const TlsContext>> TlsContext::trusting(const std::string& authorities) {
-  std::unique_ptr<TlsContext> context = without_certificates(TlsUse::Client, {});
+  std::unique_ptr<TlsContext> context = TRY(without_certificates(TlsUse::Client, {}));
   TRY(load_authority_text(context->get(), authorities));
   return std::unique_ptr<const TlsContext>(std::move(context));
 }
 
 Result<std::unique_ptr<const TlsContext>> TlsContext::with_texts(const CertificateTexts& texts) {
-  std::unique_ptr<TlsContext> context = without_certificates(TlsUse::Server, {});
+  std::unique_ptr<TlsContext> context = TRY(without_certificates(TlsUse::Server, {}));
   enable_own_protocol(context->get());
   TRY(load_certificate_texts(context->get(), texts));
   return std::unique_ptr<const TlsContext>(std::move(context));
@@ -261,7 +262,7 @@ Result<std::unique_ptr<const TlsContext>> TlsContext::with_texts(const Certifica
 
 Result<std::unique_ptr<const TlsContext>> TlsContext::with_certificates(const CertificateFiles& files, TlsUse use,
                                                                         std::vector<ClusterKey> keys) {
-  std::unique_ptr<TlsContext> context = without_certificates(use, std::move(keys));
+  std::unique_ptr<TlsContext> context = TRY(without_certificates(use, std::move(keys)));
   TRY(load_certificate_files(context->get(), files, use));
   if (use == TlsUse::Server) prepare_own_chain(context->get());
   if (!files.revocations.empty()) context->revocations_ = TRY(Revocations::read(files.revocations, files.rules));

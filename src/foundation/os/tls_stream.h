@@ -49,7 +49,7 @@ class TlsContext {
 
  private:
   TlsContext(ssl_ctx_st* context, std::vector<ClusterKey> keys) : keys_(std::move(keys)), context_(context) {}
-  static std::unique_ptr<TlsContext> without_certificates(TlsUse use, std::vector<ClusterKey> keys);
+  static Result<std::unique_ptr<TlsContext>> without_certificates(TlsUse use, std::vector<ClusterKey> keys);
 
   const std::vector<ClusterKey> keys_;
   ssl_ctx_st* context_;

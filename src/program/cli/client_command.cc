@@ -66,6 +66,7 @@ std::string advice_for(const Connection& connection, const Error& error) {
 Watch print_troubles(const Client& client, const Connection& connection) {
   if (library::Access::engine(client)->refusal()) return {};
   return watch_troubles(client, [connection](const Error& error) {
+    if (error.kind == Error::Kind::Handler) return;  // a worker prints its own line for each attempt
     if (error.code == Code::NotFound) return print_error("witan: " + error.message);  // the notice of a guard
     const std::string text =
         fmt::format("witan: requests keep failing: {}{}\n", printable(error.message), advice_for(connection, error));

@@ -78,8 +78,8 @@ int run_program(const Holding& holding, const Hold& options, SignalQueue& signal
   // The program gets a fifth of the TTL to end by itself. Holding::remaining() is zero a tenth of the TTL before the
   // lease can end in the cluster, so the program is killed before another holder exists.
   const Duration notice = options.ttl / 5;
-  const Result<std::unique_ptr<Program>> program =
-      Program::start(options.program, variables, {.limit = holding.remaining(), .notice = notice}, signals);
+  const Result<std::unique_ptr<Program>> program = Program::start(
+      options.program, variables, {.limit = holding.remaining(), .notice = notice, .awaits_group = true}, signals);
   if (!program) {
     const bool quoted = options.program[0].contains(' ');  // witan lock NAME -- 'ls -l'
     std::fprintf(stderr, "witan: %s%s\n", printable(program.error().message).c_str(),

@@ -12,7 +12,7 @@
 namespace witan::cli {
 
 inline constexpr Parameter kKeepTrying{"--keep-trying", Parameter::Kind::Switch,
-                                       "wait instead of failing while servers, rights or quota are missing"};
+                                       "also at the start, wait while servers, rights or quota are missing"};
 
 inline bool keeps_trying(const Client& client) {
   return library::resumption_of(*library::Access::engine(client)).keeps_trying();

@@ -29,13 +29,16 @@ void Terminal::restore_modes() const {
 Result<std::unique_ptr<Program>> Program::start(const std::vector<std::string>& words,
                                                 const std::vector<std::string>& variables, const Times& times,
                                                 SignalQueue& signals) {
-  const os::ProgramRules rules{.notice = times.notice,
-                               .survivors = os::Survivors::All,
-                               .unknown_format = os::UnknownFormat::RunsInShell,
-                               .blocked_signals = signals.former_mask()};
+  const os::ProgramRules rules{
+      .notice = times.notice,
+      .survivors = times.awaits_group ? os::Survivors::DaemonsAfterSuccess : os::Survivors::All,
+      .unknown_format = os::UnknownFormat::RunsInShell,
+      .blocked_signals = signals.former_mask(),
+      .awaits_group = times.awaits_group};
   auto tree = os::ProcessTree::prepare({.words = words, .variables = variables, .rules = rules});
   if (!tree) return os::program_error(words[0], tree.error());
   std::unique_ptr<Program> program(new Program(*std::move(tree), signals));
+  program->awaits_group_ = times.awaits_group;
   program->allow(times.limit);
   const int error = program->run();
   if (error != 0) return os::program_error(words[0], os::execution_error(error));
@@ -74,7 +77,8 @@ std::optional<int> Program::ended() {
   if (interrupted) signals_.note_interrupt();
   terminal_.take_back_from(process_);
   if (status.ended_by != 0) terminal_.restore_modes();
-  return status.exit_code;
+  // The work of a group that was stopped is incomplete, although the program itself has succeeded.
+  return status.stopped && status.exit_code == 0 && awaits_group_ ? os::kSignalExitBase + SIGTERM : status.exit_code;
 }
 
 void Program::on_stopped(int signal) {

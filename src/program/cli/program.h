@@ -43,6 +43,9 @@ class Program {
   struct Times {
     Duration limit;   // as in allow()
     Duration notice;  // from SIGTERM to SIGKILL
+    // The program ends only with its whole process group, and only daemons outlive its success. Otherwise all
+    // descendants outlive its exit.
+    bool awaits_group = false;
   };
 
   // `words` are the name of the program, which is searched in PATH, and its arguments. `variables` ("NAME=value") are
@@ -79,9 +82,10 @@ class Program {
   pid_t process_ = 0;  // also the number of the process group
   const Terminal terminal_;
   std::optional<KeyListener> key_listener_;  // only with a terminal
-  bool has_terminal_ = false;                // the program gets the terminal whenever this process has it
-  int stopped_by_ = 0;                       // the signal; 0 while the program runs
-  uint64_t suspensions_ = 0;                 // that on_stopped() has seen
+  bool awaits_group_ = false;
+  bool has_terminal_ = false;  // the program gets the terminal whenever this process has it
+  int stopped_by_ = 0;         // the signal; 0 while the program runs
+  uint64_t suspensions_ = 0;   // that on_stopped() has seen
 };
 
 }  // namespace witan::cli

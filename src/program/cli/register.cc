@@ -22,7 +22,6 @@
 #include "program/cli/terminal.h"
 #include "services/discovery/service_health.h"
 #include "witan/exit.h"
-#include "witan/service_policy.h"
 
 namespace witan::cli {
 namespace {
@@ -219,9 +218,9 @@ int register_program(const Client& client, const ClientCommand& command, const A
   }
 
   const Session session(client, arguments.duration("--ttl", seconds(10)));
-  const auto make_registration = [&](const Instance& one) {
-    return register_with_weight(session, arguments.text("NAME"), one,
-                                static_cast<uint16_t>(arguments.number("--weight", 1)), *probe);
+  const auto make_registration = [&](Instance one) {
+    one.weight = static_cast<uint16_t>(arguments.number("--weight", 1));
+    return Registration(session, arguments.text("NAME"), one, *probe);
   };
   Registration registration = make_registration(*instance);
   if (const Result<> confirmed = registration.confirm(); !confirmed) {

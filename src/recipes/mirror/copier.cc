@@ -237,8 +237,7 @@ void Copier::watch(const client::ViewStart& start) {
                                     .start = start,
                                     .completeness = client::Completeness::State,
                                     .check_interval = kLagResolution,
-                                    .check_timeout = kRequestTimeout,
-                                    .hides_nothing = true};
+                                    .check_timeout = kRequestTimeout};
   client::ViewWatch::Handlers handlers;
   handlers.on_batch = [this](client::ViewBatch batch) { on_batch(std::move(batch)); };
   handlers.on_end = [this](const client::ViewEnd& end) { on_watch_end(end); };

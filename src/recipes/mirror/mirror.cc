@@ -119,6 +119,7 @@ void Mirror::read_election() {
       return campaign(clusters_.loop().now() + kElectionPatience);
     }
     log_.info("waiting, because another mirror is active");
+    life_ = client::Life::Running;
     problem_.clear();
     campaign(Instant::never());
     if (!lasts(options_.mode)) await_active_mirror(std::nullopt);
@@ -304,8 +305,9 @@ void Mirror::warn(const Error& error) {
 // After an error of the source, another mirror may have a better path to it, so each error gives up the leadership.
 void Mirror::on_error(const Error& error) {
   if (!on_end_) return;
+  if (progress_.current_at || progress_.changes > 0) life_ = client::Life::Running;
   const bool needs_operator = error.code == Code::Invalid || error.code == Code::Corrupt;
-  const bool waits = !needs_operator || clusters_.destination.resumption().waits(error, client::Life::Running);
+  const bool waits = !needs_operator || clusters_.destination.resumption().waits(error, life_);
   if (!waits || !lasts(options_.mode)) return stop(error);
   warn(error);
   // The longer pause spares the servers, because each check of a password is expensive.

@@ -103,6 +103,7 @@ class Mirror {
   Room room_;  // of the rehearsal
   std::optional<Verification> verification_;
   int compacted_verifications_ = 0;
+  client::Life life_ = client::Life::Starting;  // Running after the first progress, or as a standby
   bool has_warned_of_loops_ = false;
   std::string problem_;  // the last one that was logged
   env::Timer timer_;

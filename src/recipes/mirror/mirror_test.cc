@@ -332,7 +332,7 @@ TEST_F(MirrorTest, OverwriteOutlastsTheLeaseOfADeadMirror) {
   EXPECT_FALSE(copy_has("/a/0"));
 }
 
-TEST_F(MirrorTest, WaitingMirrorReportsAnOutageAndEndsAtADenial) {
+TEST_F(MirrorTest, WaitingMirrorReportsAnOutageAndADenial) {
   run();
   Process& waiting = run();
   waiting.destination.network.freeze(true);
@@ -341,7 +341,8 @@ TEST_F(MirrorTest, WaitingMirrorReportsAnOutageAndEndsAtADenial) {
   copy_.deny("LeaseGrant");
   waiting.destination.network.freeze(false);
   settle();
-  EXPECT_THAT(waiting.error(), HasSubstr("the destination: etcdserver: permission denied"));
+  EXPECT_THAT(waiting.log, HasSubstr("permission denied"));
+  EXPECT_EQ(waiting.error(), "");
 }
 
 TEST_F(MirrorTest, VerificationCountsOnlyRealDifferencesWhileTheSourceChanges) {

@@ -68,8 +68,7 @@ Result<std::unique_ptr<ProcessTree>> prepare_job(const Job& job, JobPipe& output
        .rules = {.notice = job.notice,
                  .survivors = job.survivors,
                  .owner = job.isolated ? ProgramOwner::Server : ProgramOwner::Command,
-                 .linger = job.linger,
-                 .linger_end = job.linger_end}});
+                 .awaits_group = job.awaits_group}});
 }
 
 // Returns whether any bytes have arrived.
@@ -138,7 +137,6 @@ Result<JobResult> run_job(const Job& job) {
   result.exit_code = status.exit_code;
   result.stopped = status.stopped;
   result.watchdog_signalled = status.watchdog_signalled;
-  result.killed_leftovers = status.killed_leftovers;
   return result;
 }
 

@@ -28,8 +28,7 @@ struct Job {
   // process is stopped. Called many times a second; null: no limit.
   std::function<Duration()> remaining;
   Survivors survivors = Survivors::Daemons;
-  Duration linger{};  // as in ProgramRules
-  Instant linger_end = Instant::never();
+  bool awaits_group = false;  // as in ProgramRules
   // For jobs of a server. Both outputs go only to JobResult::errors, and ProgramOwner::Server applies.
   bool isolated = false;
 };
@@ -40,7 +39,6 @@ struct JobResult {
   std::string errors;    // the last 1,000 bytes of standard error, which is also passed on to that of this process
   bool stopped = false;  // by Job::stop, Job::timeout or Job::remaining
   bool watchdog_signalled = false;  // as in ProgramStatus
-  bool killed_leftovers = false;    // likewise
 
   // The signal that has ended the program, or the last command of a shell; 0 for any other exit code.
   int signal() const;

@@ -21,17 +21,15 @@ TEST(Job, BackgroundProcessDoesNotDelayTheResult) {
   EXPECT_EQ(run_job(shell("sleep 1000 & echo done")).value().output, "done\n");
 }
 
-TEST(Job, LeftoverFinishesWithinTheLingerTimeOrIsReportedAsKilled) {
+TEST(Job, AwaitedGroupFinishesOrCountsAsStopped) {
   Job job = shell("(sleep 0.5; echo late) &");
-  job.linger = seconds(60);
+  job.awaits_group = true;
   const JobResult finished = run_job(job).value();
   EXPECT_EQ(finished.output, "late\n");
-  EXPECT_FALSE(finished.killed_leftovers);
+  EXPECT_FALSE(finished.stopped);
   job.words.back() = "sleep 1000 &";
-  job.linger_end = Instant();
-  const JobResult killed = run_job(job).value();
-  EXPECT_EQ(killed.exit_code, 0);
-  EXPECT_TRUE(killed.killed_leftovers);
+  job.timeout = milliseconds(500);
+  EXPECT_TRUE(run_job(job).value().stopped);
 }
 
 TEST(Job, EndlessOutputAndMissingProgramAreErrors) {

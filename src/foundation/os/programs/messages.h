@@ -39,10 +39,9 @@ struct ProgramRules {
   ProgramOwner owner = ProgramOwner::Command;
   UnknownFormat unknown_format = UnknownFormat::Fails;
   sigset_t blocked_signals{};  // at the start of the program
-  // With daemons as survivors: how long the rest of the process group may work on after the program's exit. It always
-  // gets a moment, and no more than that after `linger_end`, a time of boot_now().
-  Duration linger{};
-  Instant linger_end = Instant::never();
+  // With daemons as survivors: the program's work includes the rest of its process group. Otherwise that group gets
+  // only a moment after the program's exit.
+  bool awaits_group = false;
   uint64_t open_files = 0;  // the program's soft limit, which ProcessTree sets; 0: that of the watchdog
 };
 
@@ -69,12 +68,12 @@ struct ProgramStatus {
   int suspended_by = 0;      // the last of these signals
 
   // The other fields are valid in the phase Ended.
-  int start_errno = 0;              // not 0: the program has never run
-  int exit_code = 0;                // 128 + N after signal N
-  int ended_by = 0;                 // that signal
-  bool stopped = false;             // the program still ran at ProcessTree::stop(), or at the end of its limit
+  int start_errno = 0;  // not 0: the program has never run
+  int exit_code = 0;    // 128 + N after signal N
+  int ended_by = 0;     // that signal
+  bool stopped =
+      false;  // the program or its awaited group still ran at ProcessTree::stop(), or at the end of its limit
   bool watchdog_signalled = false;  // a supervisor has asked the watchdog to end, and so probably all processes
-  bool killed_leftovers = false;    // processes of the group have outlasted ProgramRules::linger
 };
 
 // Shells report a program that has ended by signal N with this exit code plus N.

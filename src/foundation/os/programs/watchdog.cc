@@ -98,6 +98,8 @@ class Watchdog {
   void read_orders();
   void obey(const WatchdogOrder& order);
   // Selects the stage that follows if the program has ended in the stage Watching.
+  // Whether the program runs, or the rest of its group is awaited.
+  bool has_work() const;
   void on_program_ended();
   // Changes the stage when its time or its work is over.
   void advance();
@@ -230,11 +232,17 @@ void Watchdog::obey(const WatchdogOrder& order) {
       if (order.signal == SIGTERM) group_has_sigterm_ = true;
       break;
     case WatchdogOrder::Kind::Stop:
-      if (stage_ != Stage::Watching || program_reaped_) break;
+      if (!has_work()) break;
       status_.stopped = true;
       begin_stop();
       break;
   }
+}
+
+bool Watchdog::has_work() const {
+  if (stage_ == Stage::Watching && !program_reaped_) return true;
+  const bool is_stopping = stage_ != Stage::Watching && stage_ != Stage::Detaching;
+  return !is_stopping && rules_.awaits_group && !group_is_empty();
 }
 
 void Watchdog::on_program_ended() {
@@ -244,8 +252,8 @@ void Watchdog::on_program_ended() {
   } else if (rules_.survivors == Survivors::All) {
     stage_ = Stage::Done;
   } else {
-    const Duration linger = std::min(rules_.linger, rules_.linger_end - boot_now());
-    enter(Stage::Detaching, std::max(linger, kDetachTime));
+    enter(Stage::Detaching, kDetachTime);
+    if (rules_.awaits_group) stage_end_ = Instant::never();
   }
 }
 
@@ -260,8 +268,11 @@ void Watchdog::advance() {
     enter(Stage::KillingAll, kKillTime);
   } else if (stage_ == Stage::Watching && program_reaped_) {
     on_program_ended();
+  } else if (stage_ == Stage::Detaching && asked_to_end_ && has_work()) {
+    status_.stopped = true;
+    begin_stop();
   } else if (stage_ == Stage::Detaching && (time_is_up || group_is_empty())) {
-    status_.killed_leftovers = !group_is_empty();
+    status_.stopped = has_work();
     enter(Stage::KillingGroup, kKillTime);
   }
   if (stage_ != Stage::KillingAll && stage_ != Stage::KillingGroup) return;

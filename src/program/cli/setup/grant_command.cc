@@ -133,6 +133,8 @@ CommandFamily grant_command() {
        "PREFIX"},
       {"--read", Kind::Texts, "may read this key and those below it ('/a*': any key that begins so)", "PREFIX"},
       {"--follow", Kind::Texts, "may follow this configuration, and reject a push", "CONFIGURATION"},
+      {"--group", Kind::Texts, "may join this group, call its members and broadcast", "GROUP"},
+      {"--counter", Kind::Texts, "may use this counter", "KEY"},
       {"--register", Kind::Texts, "may register this service", "SERVICE"},
       {"--discover", Kind::Texts, "may find this service ('*': all), and read all nodes", "SERVICE"},
       {"--sidecar", Kind::Texts, "may run the mesh's proxy for this service", "SERVICE"},

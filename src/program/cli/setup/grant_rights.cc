@@ -14,6 +14,7 @@
 #include "foundation/base/json.h"
 #include "foundation/wire/granted_token.h"
 #include "foundation/wire/report_keys.h"
+#include "services/inventory/recipe_keys.h"
 #include "services/registry/records.h"
 
 namespace witan::cli {
@@ -36,6 +37,16 @@ class RightsBuilder {
     const std::string name = configuration.substr(0, configuration.find_last_not_of('/') + 1);
     add_prefix(Read, name + '/');
     add_prefix(ReadWrite, name + "/state/reports/");
+  }
+
+  // These two recipes also have keys beside their names.
+  void group(const std::string& name) {
+    add_prefix(ReadWrite, name + '/');
+    add_prefix(ReadWrite, name + std::string(inventory::messaging::kRoot));
+  }
+  void counter(const std::string& key) {
+    rights.keys.push_back({ReadWrite, key, ""});
+    add_prefix(ReadWrite, key + std::string(inventory::counter::kAdds));
   }
 
   // The keys cover only the service's private nodes.
@@ -157,10 +168,14 @@ Result<> check_granted_name(const std::string& name) {
 Result<GrantedRights> rights_of_flags(const Arguments& arguments) {
   using Builder = RightsBuilder;
   Builder builder;
-  for (const auto& [flag, add] :
-       {std::pair("--read", &Builder::read), {"--write", &Builder::write}, {"--follow", &Builder::follow}}) {
+  for (const auto& [flag, add] : {std::pair("--read", &Builder::read),
+                                  {"--write", &Builder::write},
+                                  {"--follow", &Builder::follow},
+                                  {"--group", &Builder::group},
+                                  {"--counter", &Builder::counter}}) {
+    const bool takes_star = add == &Builder::read || add == &Builder::write;
     for (const std::string& prefix : arguments.all(flag)) {
-      const bool is_misplaced_star = prefix.ends_with('*') && (prefix.size() == 1 || add == &Builder::follow);
+      const bool is_misplaced_star = prefix.ends_with('*') && (prefix.size() == 1 || !takes_star);
       if (prefix.empty() || is_misplaced_star)
         return fail(Code::Invalid, fmt::format("{} needs a prefix, such as /app/", flag));
       (builder.*add)(prefix);

@@ -66,6 +66,12 @@ class Application {
   virtual void demand_work() {}
   // Describes the demanded work that is not done, beyond Instance::missing(); "" if there is none.
   virtual std::string missing(const verify::Truth& /*truth*/, size_t /*programs*/) const { return ""; }
+  // The same for the first piece of that work.
+  virtual std::string missing_first(const verify::Truth& truth, size_t programs) const {
+    return missing(truth, programs);
+  }
+  // The number of times that a program has begun work which a program had finished already.
+  virtual size_t repetitions() const { return 0; }
   // The problems that `witan list` shows.
   virtual std::vector<std::string> problems(const verify::Truth& /*truth*/, WallTime /*now*/) const { return {}; }
   // Does what the manual advises for these problems.

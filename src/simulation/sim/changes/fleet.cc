@@ -62,18 +62,32 @@ void Fleet::demand_work(Phase next, Instant now) {
   phase = next;
   demanded_at_ = now;
   follows_advice_ = false;
+  demand_work();
+}
+
+void Fleet::demand_work() {
   application->demand_work();
   for (const auto& [id, program] : programs) program->forget_work();
 }
 
-std::string Fleet::missing_work(const verify::Truth& truth) const {
+std::string Fleet::missing_at_programs() const {
   if (programs.size() != wanted_programs) return fmt::format("{} of {} programs run", programs.size(), wanted_programs);
   std::set<std::string> running;
   for (const auto& [id, program] : programs) running.insert(id);
   for (const auto& [id, program] : programs) {
     if (const std::string lacks = program->missing(running); !lacks.empty()) return fmt::format("{} {}", id, lacks);
   }
-  return application->missing(truth, programs.size());
+  return "";
+}
+
+std::string Fleet::missing_work(const verify::Truth& truth) const {
+  const std::string missing = missing_at_programs();
+  return missing.empty() ? application->missing(truth, programs.size()) : missing;
+}
+
+std::string Fleet::idle_programs(const verify::Truth& truth) const {
+  const std::string missing = missing_at_programs();
+  return missing.empty() ? application->missing_first(truth, programs.size()) : missing;
 }
 
 // Work must resume within kPatience. After that, a problem must be listed, and the operator follows its advice for

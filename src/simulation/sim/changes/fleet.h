@@ -48,6 +48,10 @@ class Fleet final : public RecipeHistory {
   std::string advance(const verify::Truth& truth, Instant now);
   std::vector<verify::Violation> check(const verify::Truth& truth) const override;
 
+  // For scenarios without advance(): asks for new work, and describes the programs that have not begun with it.
+  void demand_work();
+  std::string idle_programs(const verify::Truth& truth) const;
+
   std::unique_ptr<Application> application;
   Change change = Change::ScaleIn;
   Instant change_at = Instant::never();  // each host begins its part then, or up to `spread` later
@@ -62,6 +66,7 @@ class Fleet final : public RecipeHistory {
 
  private:
   void demand_work(Phase next, Instant now);
+  std::string missing_at_programs() const;
   std::string missing_work(const verify::Truth& truth) const;
   // Returns true when the work has resumed, or when a violation was found.
   bool judge(const verify::Truth& truth, Instant now);
