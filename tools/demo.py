@@ -92,9 +92,9 @@ class Demo:
         members = self.objects("status")[0]["members"]
         return next((str(member["name"]) for member in members if member["role"] == "leader"), "")
 
-    def push(self, price: str, succeeds: bool = True) -> None:
+    def push(self, price: str, *flags: str, succeeds: bool = True) -> None:
         (self.folder / f"price-{price}").write_text(price)
-        self.show("config", "push", "/shop/price", f"price-{price}", succeeds=succeeds)
+        self.show("config", "push", "/shop/price", f"price-{price}", *flags, succeeds=succeeds)
 
     def wait_for(self, what: str, condition: Callable[[], object]) -> None:
         deadline = time.monotonic() + PATIENCE_S
@@ -119,7 +119,7 @@ def play(witan: Path, shop: Path) -> None:
         tell("1. Three members of Witan start, and get the first price.")
         demo.start_members()
         demo.wait_for("the cluster", lambda: demo.run("status").returncode == 0)
-        demo.push("10")
+        demo.push("10", "--create")
 
         tell(f"\n2. Three shops start. Their leader takes {ORDERS} orders, and all of them fill the orders.")
         for name in ("shop1", "shop2", "shop3"):
@@ -151,7 +151,7 @@ def furnish(demo: Demo, shop: Path, orders: int) -> None:
     """Starts the shop, and adds a placement and a lock, so that each page of the console has data."""
     demo.start_members()
     demo.wait_for("the cluster", lambda: demo.run("status").returncode == 0)
-    demo.push("10")
+    demo.push("10", "--create")
     demo.show("placement", "create", "/shop/stock", "--partitions", "12", "--replicas", "2")
     for number in (1, 2, 3):
         demo.start(f"shop{number}", [shop, demo.endpoints, f"shop{number}", str(orders)])
@@ -178,7 +178,7 @@ def compiled_shop() -> Path:
     project.build("release", "witan", "witan_shared", tests=False)
     library = project.build_dir("release") / "src/client/library"
     shop: Path = project.build_dir("release") / "shop"
-    compiler = ["g++", "-std=c++20", f"-I{ROOT / 'include'}", str(ROOT / "examples" / "shop.cc"), "-o", str(shop)]
+    compiler = ["g++", "-std=c++23", f"-I{ROOT / 'include'}", str(ROOT / "examples" / "shop.cc"), "-o", str(shop)]
     if subprocess.run([*compiler, f"-L{library}", "-lwitan", f"-Wl,-rpath,{library}"], check=False).returncode != 0:
         raise Failed("examples/shop.cc was not compiled; the reason is above")
     return shop

@@ -233,7 +233,7 @@ def test_a_configuration_and_a_placement_return_as_they_were_at_their_deletion(m
         for value in "12":
             early = json.loads(run("put", "/mark", "x", "--json"))["revision"]
             (tmp_path / "price").write_text(value)
-            run("config", "push", "/shop/price", tmp_path / "price")
+            run("config", "push", "--create", "/shop/price", tmp_path / "price")
         participant = db.join("a")
         assert epochs(db.complete("a")) == [1, 1]
         db("delete", "--force")

@@ -41,7 +41,7 @@ class Config:
         return self.host.execute(*self.argv(command, *words), stdin=stdin, code=None)
 
     def push(self, data, *words):
-        return self.run("push", "-", *words, stdin=data)
+        return self.run("push", "-", "--create", *words, stdin=data)
 
     def start(self, argv):
         self.running.append(self.host.running(*argv, interactive=False))
@@ -50,7 +50,7 @@ class Config:
     def begin_push(self, data, *words):
         path = self.directory / f"push-{len(self.running)}"
         path.write_bytes(data)
-        return self.start(self.argv("push", path, *words))
+        return self.start(self.argv("push", path, "--create", *words))
 
     def status(self):
         return json.loads(self.run("status", "--json").stdout)

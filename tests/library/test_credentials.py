@@ -96,7 +96,7 @@ class Site:
         text = f"round-{self.rounds}"
         (self.directory / "pushed").write_text(text)
         self.run(f"put /app/keys/a {text}")
-        self.run("config push /app/config pushed")
+        self.run("config push --create /app/config pushed")
         self.run(f"task submit /app/tasks {text}")
         self.run("task wait /app/tasks")
         assert text in self.run(f"group call /app/group echo {text}")

@@ -66,12 +66,11 @@ def build(installed, name, source="user.cc", **options):
     return program
 
 
-@pytest.mark.parametrize("standard", ["c++20", *harness.in_variants_run("c++23")])
 @pytest.mark.parametrize("compiler", ["g++", pytest.param("clang++-22", marks=pytest.mark.long)])
-def test_program_builds_with_pkg_config(installed, subject, compiler, standard):
+def test_program_builds_with_pkg_config(installed, subject, compiler):
     if shutil.which(compiler) is None:
         pytest.skip(f"there is no {compiler}")
-    check(build(installed, f"{compiler}-{standard}", compiler=compiler, standard=standard), subject)
+    check(build(installed, compiler, compiler=compiler, standard="c++23"), subject)
 
 
 def test_program_starts_a_server_for_its_tests(installed):

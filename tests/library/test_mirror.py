@@ -431,7 +431,7 @@ def test_mirror_stops_at_a_change_that_an_acl_hides(make_recommended):
 
 def test_promotion_names_the_places_that_need_more_than_keys_and_values(make_recommended):
     a, b = make_recommended(name="a").operator, make_recommended(name="b").operator
-    a.run("witan task submit /plain/q x && echo 1 > limit && witan config push /plain/limit limit && "
+    a.run("witan task submit /plain/q x && echo 1 > limit && witan config push --create /plain/limit limit && "
           "witan put /plain/at-1800000000 x && "
           "witan task submit /tasks/q x --id load && witan task submit /tasks/q x --after load && "
           "witan consul kv put pg/leader a")

@@ -77,7 +77,7 @@ class Commands(contextlib.ExitStack):
                 eventually(lambda: "is a member" in owner.line(TIMEOUT_S))
                 self.start("group call", "method", "body", "--timeout=1h")
             case "--check" | "--reload":
-                self.run("config push", "-")
+                self.run("config push", "--create", "-")
                 owner = self.start("config follow", self.directory / "file", "--limit=1h", kind, script)
             case "script check":
                 owner = self.member({"check": {"name": "c", "args": words, "interval": "1s", "timeout": "1h"}})
@@ -134,7 +134,7 @@ def test_program_that_succeeds_keeps_its_daemons(witan, kind):
 
 def test_timed_out_script_check_and_reload_leave_no_process(witan):
     check, reload = witan.family("check"), witan.family("reload")
-    witan.run("config push", "-")
+    witan.run("config push", "--create", "-")
     witan.start("config follow", witan.directory / "file", "--limit=3s", "--reload", reload.script + "wait")
     words = ["sh", "-c", check.script + "wait"]
     witan.member({"check": {"name": "c", "args": words, "interval": "1s", "timeout": "3s"}})

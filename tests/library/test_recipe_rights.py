@@ -98,7 +98,7 @@ def test_configuration(callers, tmp_path):
         team.start("config follow", copy)
         for text in ("first", "second"):
             source.write_text(text)
-            team.run("config push", source)
+            team.run("config push", "--create", source)
             eventually(lambda text=text: copy.exists() and copy.read_text() == text)
 
 

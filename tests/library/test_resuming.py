@@ -48,7 +48,7 @@ class Commands:
         """Passes `word` through each command."""
         operator = self.operator
         operator.retry(f"witan put /app/from/key {word}")
-        operator.retry(f"echo {word} | witan config push /config/app -")
+        operator.retry(f"echo {word} | witan config push --create /config/app -")
         helpers = [operator.spawn(f"witan elect /app/leader --value {word}", "leader"),
                    operator.spawn(f"witan register web --port 81 --id {word} --no-wait --drain 0s -- sleep 99", "web")]
         for file in ("watch", "app.conf", "observe", "web.json"):

@@ -201,12 +201,12 @@ def test_rollback_reaches_a_follower_far_above_the_quota(server, tmp_path):
     source, copy = tmp_path / "source", tmp_path / "copy"
     for letter in "ab":
         source.write_text(letter * 200_000)
-        run(server, "config", "push", "/a/config", source)
+        run(server, "config", "push", "--create", "/a/config", source)
     follow = [harness.require_witan(), "config", "follow", "/a/config", copy, "--endpoints", server.endpoint]
     with harness.RunningProcess(follow, interactive=False):
         eventually(lambda: copy.exists() and "/reports/" in run(server, "get", "--prefix", "/a/config/state/"))
         run(server, "quota", "set", "/a/", "--bytes", "1", "--keys", "1", "--memory", "1")
-        assert "/a/ may have" in run(server, "config", "push", "/a/config", source, code=1)
+        assert "/a/ may have" in run(server, "config", "push", "--create", "/a/config", source, code=1)
         run(server, "config", "rollback", "/a/config")
         eventually(lambda: copy.read_text() == "a" * 200_000)
 

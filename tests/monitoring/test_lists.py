@@ -115,7 +115,7 @@ def test_user_sees_only_its_own_applications_and_learns_what_is_left_out(recomme
     assert [base64.b64decode(row["name"]) for row in shop.console("recipes", kind="failing").json["found"]] == [
         b"/shop/q"]
     shop.witan("placement", "create", "/shop/db", "--partitions", 1)
-    shop.witan("config", "push", "/shop/limits", "-", stdin="1")
+    shop.witan("config", "push", "--create", "/shop/limits", "-", stdin="1")
     for kind, name in {"queues": "/shop/q", "placements": "/shop/db", "configurations": "/shop/limits"}.items():
         assert [row["name"] for row in listed_on(shop, kind, "/shop/")] == [name]
     assert "name a prefix" in shop.witan("list", "queues", code=1)
@@ -124,7 +124,7 @@ def test_user_sees_only_its_own_applications_and_learns_what_is_left_out(recomme
 
 def test_prefix_without_its_slash_lists_the_granted_folder(recommended):
     app = recommended.grant("folder", "--write", "/folder/")
-    app.witan("config", "push", "/folder/limits", "-", stdin="1")
+    app.witan("config", "push", "--create", "/folder/limits", "-", stdin="1")
     done = app.execute("witan", "list", "configurations", "/folder")
     assert "/folder/limits" in done.stdout and "covers only /folder/" in done.stderr
     app.witan("list", "locks", "/folder")

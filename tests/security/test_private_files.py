@@ -51,7 +51,7 @@ def test_secret_in_a_flag_works_and_leaves_the_list_of_processes(app, flags):
 
 
 def test_followed_file_is_private_unless_it_has_a_mode(app):
-    app.run("echo password | witan config push /app/config -")
+    app.run("echo password | witan config push --create /app/config -")
     app.run("touch kept changed; chmod 644 kept changed")
     for name, flags, mode in (("new", "", 0o600), ("shared", "--mode 664", 0o664), ("kept", "", 0o644),
                               ("changed", "--mode 640", 0o640)):

@@ -50,7 +50,7 @@ witan auth role grant app readwrite /recipe/ --prefix $ROOT
 witan lock /recipe $APP -- true
 witan elect /recipe $APP -- true
 witan task submit /recipe work $APP
-witan config push /recipe /dev/null $APP
+witan config push --create /recipe /dev/null --allow-empty $APP
 witan cert client stranger
 if witan status ${APP//app./stranger.} 2> refusal; then exit 1; fi; grep -q 'needs a user' refusal
 mv certs/app.pem replaced.pem

@@ -14,7 +14,7 @@ TESTS = harness.REPOSITORY / "tests"
 PROGRAMS = TESTS / "library" / "programs"
 WARNINGS = ("-Wall", "-Wextra", "-Wpedantic", "-Winvalid-pch", "-Werror")
 # witan/client.h includes these headers anyway, so precompiling them hides no missing include of a program.
-STANDARD_HEADERS = ("chrono", "functional", "memory", "optional", "stdexcept", "string", "vector")
+STANDARD_HEADERS = ("chrono", "expected", "format", "functional", "memory", "optional", "stdexcept", "string", "vector")
 
 
 def run(*argv, timeout=300, **options):
@@ -33,11 +33,11 @@ def install(prefix):
 
 
 def precompiled_standard_headers():
-    """Returns a header that g++ has precompiled for C++20."""
+    """Returns a header that g++ has precompiled for C++23."""
 
     def precompile(folder):
         (folder / "standard.h").write_text("".join(f"#include <{name}>\n" for name in STANDARD_HEADERS))
-        run("g++", "-std=c++20", *WARNINGS, folder / "standard.h")  # -Wpedantic changes a macro: flags must be equal
+        run("g++", "-std=c++23", *WARNINGS, folder / "standard.h")  # -Wpedantic changes a macro: flags must be equal
 
     return built_once.folder(precompile, [shutil.which("g++")], (STANDARD_HEADERS, WARNINGS)) / "standard.h"
 
@@ -45,11 +45,11 @@ def precompiled_standard_headers():
 def compile_program(prefix, source, program, compiler="g++", standard=None):
     """Compiles one file with the flags of pkg-config. A warning is an error.
 
-    With a `standard`, the command is that of a user. Otherwise precompiled headers of C++20 save much of the time.
+    With a `standard`, the command is that of a user. Otherwise precompiled headers of C++23 save much of the time.
     """
     (metadata,) = pathlib.Path(prefix).rglob("witan.pc")
     flags = run("pkg-config", "--cflags", "--libs", metadata).split()
-    flags += [f"-std={standard}"] if standard else ["-std=c++20", "-include", precompiled_standard_headers()]
+    flags += [f"-std={standard}"] if standard else ["-std=c++23", "-include", precompiled_standard_headers()]
     run(compiler, *WARNINGS, source, "-o", program, *flags, f"-Wl,-rpath,{metadata.parent.parent}")
 
 

@@ -8,7 +8,7 @@ The release must be in levels.json, and built by `./dev accept upgrade`. Without
     cluster   the directories of three stopped members, of which one is behind, and their dump; needs root
     log       random commands and their state
     seeds     the digests of further random logs and of their states
-    library   the library's symbols, and the forms of its recipes' keys
+    library   the forms of the keys of the library's recipes
 
 The further kind `alarm` is a directory that does not show its release, and `policy` has a policy that repeats a rule.
 """
@@ -124,7 +124,7 @@ def record_installed_library(release, directory, prefix):
         with releases.members(1, directory) as (member,):
             library_package.run(program, member.run(release).wait_ready().endpoint)
             runs.append(released_library.key_forms(member))
-    found = {"keys": sorted(set.intersection(*runs)), "symbols": sorted(released_library.symbols(prefix))}
+    found = {"keys": sorted(set.intersection(*runs))}
     (releases.FILES / f"{release}-library.json").write_text(json.dumps(found, indent=0) + "\n")
 
 

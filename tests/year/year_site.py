@@ -135,7 +135,7 @@ class Site:
 
     def _define(self):
         self.operate("witan consul intention create client db")
-        self.front.retry("echo 1 > price; witan config push /shop/price price")
+        self.front.retry("echo 1 > price; witan config push --create /shop/price price")
         self.front.retry("witan placement ensure /shop/slots --partitions 3 --replicas 3")
         self.front.retry("witan placement ensure /shop/cache --partitions 6")
         self.front.retry(f"witan task schedule /shop/jobs tick --every 3s --overlap skip {function_call('tick')}")

@@ -22,11 +22,12 @@ int main(int argc, char** argv) {
   std::optional<witan::Role> role;
   const std::jthread runner([&](const std::stop_token& stop) {
     me.run(stop, [&](witan::Transition& t) -> witan::Result<> {
-      const std::lock_guard lock(mutex);
-      std::cout << t.to() << " " << witan::transition_reason_name(t.reason()) << " " << t.fencing_token() << std::endl;
-      if (t.to() == "primary" && !role) role = std::move(t.role());
-      return {};
-    });
+        const std::lock_guard lock(mutex);
+        std::cout << t.to() << " " << witan::transition_reason_name(t.reason()) << " " << t.fencing_token()
+                  << std::endl;
+        if (t.to() == "primary" && !role) role = std::move(t.role());
+        return {};
+      }).value();
   });
   for (std::string line; std::getline(std::cin, line);) {
     const std::lock_guard lock(mutex);

@@ -57,7 +57,7 @@ int main(int, char** argv) {
   }
   if (argv[2] == std::string("exit")) {
     const auto leave = [](witan::Task&) -> std::string { std::exit(7); };  // NOLINT(concurrency-mt-unsafe): the subject
-    witan::TaskQueue(witan::Session(client, 1h), "/q").work({}, leave, {.capacity = 3, .name = argv[3]});
+    witan::TaskQueue(witan::Session(client, 1h), "/q").work({}, leave, {.capacity = 3, .name = argv[3]}).value();
     return 1;
   }
   const witan::TaskQueue queue(witan::Session(client, 3s), "/q");

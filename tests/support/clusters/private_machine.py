@@ -63,7 +63,7 @@ def running(directory, shared, own_network=True):
         def shell(script, stdin=""):
             return run(*enter, "bash", "-ec", script, input=stdin, env=ENVIRONMENT).strip()
 
-        shell("dpkg --purge --force-depends witan libwitan-dev libwitan0.1.0; rm -rf /var/lib/witan /etc/witan")
+        shell("dpkg --purge --force-depends witan libwitan-dev libwitan0.7; rm -rf /var/lib/witan /etc/witan")
         shell("rm -f /usr/sbin/policy-rc.d /usr/bin/systemctl; mkdir -p /run/systemd/system")
         shell("cat > /usr/bin/systemctl; chmod +x /usr/bin/systemctl", SYSTEMCTL)
         yield shell

@@ -1,28 +1,10 @@
-"""The parts of the library that released programs depend on: its symbols, the layout of its classes, and its keys."""
+"""The keys that the library's recipes store, which later releases must still write and read."""
 
 import base64
 import json
 import re
 
 from earlier import released_state as state
-from library_package import run
-
-
-def symbols(prefix):
-    """The exported functions of an installed library, without the inline ones, which a program has itself."""
-    (library,) = prefix.rglob("libwitan.so")
-    rows = (line.split() for line in run("nm", "--dynamic", "--defined-only", library).splitlines())
-    return {name for _, kind, name in rows if kind == "T"}
-
-
-def layouts(include):
-    """The size of each class of the headers in `include`, and the offset, type and name of each of its fields."""
-    program = "".join(f"#include <witan/{header.name}>\n" for header in sorted(include.glob("witan/*.h")))
-    dump = run("clang++-22", "-std=c++20", "-fsyntax-only", f"-I{include}", "-Xclang", "-fdump-record-layouts-complete",
-               "-xc++", "-", input=program)
-    dump = re.sub(r" at /.*?:\d+:\d+\)", ")", dump)  # clang names an anonymous union by its file and line
-    records = re.findall(r"Record Layout\n +0 \| (?:struct|class) (witan::[\w:]+)\n(.*?)\]\n\n", dump, re.DOTALL)
-    return dict(records)
 
 
 def key_forms(server):

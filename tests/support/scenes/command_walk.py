@@ -100,7 +100,7 @@ class Walk:
             (f"task submit {thing} x --id {task}", f"task show {thing} {task}"),
             (f"task cancel {thing} {task}", f"task show {thing} {task}"),
             (f"task purge {thing} --state cancelled", None),
-            (f"config push {thing} /dev/null", f"config get {thing}"),
+            (f"config push --create {thing} /dev/null --allow-empty", f"config get {thing}"),
             (f"config rollback {thing}", f"config get {thing}"),
             (f"placement ensure {thing} --partitions 2", f"placement show {thing}"),
             (f"placement delete {thing}", None)))

@@ -77,7 +77,7 @@ def _fill_recipes(site, directory):
     shards.start("join", "--id", POD, "--zone", "eu-central-1a", "--address", f"{HOST}:5432", "--", "true")
 
     (directory / "settings").write_text(DOCUMENT)
-    queue.witan("config", "push", f"{FOLDER}/settings", directory / "settings", "--note", URL)
+    queue.witan("config", "push", "--create", f"{FOLDER}/settings", directory / "settings", "--note", URL)
     queue.witan("quota", "set", f"{FOLDER}/", "--keys", "1000000")
     site.start("config", "follow", f"{FOLDER}/settings", directory / "copy", "--id", POD)
     site.start("group", "join", f"{FOLDER}/group", "--id", POD, program=["cat"])

@@ -26,7 +26,7 @@ def started(folder):
 
         def push(text):
             (folder / "pushed").write_text(text)
-            witan("config", "push", "/shop/limits", folder / "pushed", endpoints=server.endpoint)
+            witan("config", "push", "--create", "/shop/limits", folder / "pushed", endpoints=server.endpoint)
 
         for instance, status in {"web1": "critical", "web2": "passing", "pay1": "critical", "api1": "warning"}.items():
             register(server, instance[:-1], instance, status)
