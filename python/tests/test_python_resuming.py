@@ -252,3 +252,23 @@ def test_cache_catches_up_over_a_narrow_link(tmp_path):
             network.narrow(app, "512kbit")
             cluster.operator.run("head -c 1M /dev/urandom | witan put /app/large -")
             eventually(lambda: cache.get("/app/large"), 60)
+
+
+def test_counter_repeats_no_number_after_a_restore(tmp_path):
+    with machines.network_in(tmp_path) as network:
+        cluster = Recommended(network)
+        operator, [member] = cluster.operator, cluster.members
+        with operator.inside(), witan.Client.from_context(operator.context) as client:
+            old, young = client.session().counter("/old"), client.session().counter("/young")
+            assert old.add(1) == 1
+            operator.witan("backup", member.folder / "backup.db")
+            assert (old.add(1), young.add(1)) == (2, 1)
+            member.wipe()
+            cluster.start("--restore-from backup.db --hold-writes 1s")
+            operator.retry("witan put /restored ''")
+            for counter in (old, young, client.session().counter("/old")):
+                with pytest.raises(witan.RefusedError, match="witan put"):
+                    counter.add(1)
+            client.put("/old", "100")
+            assert old.add(1) == 101
+            assert client.session().counter("/new").add(1) == 1

@@ -45,8 +45,8 @@ class BaseClient(Handle[Mode]):
 
         `timeout` limits each request with its retries. TLS is used with "https://" or one of the files, which are PEM.
 
-        Long-lived objects that have started wait and log the reason while no server answers, a quota is full, a right is
-        missing or the credentials are rejected. With `keep_trying`, they also do so at their start.
+        Long-lived objects that have started wait and log the reason while no server answers, a quota is full, a right
+        is missing or the credentials are rejected. With `keep_trying`, they also do so at their start.
         """
         if password is not None and not user:
             raise errors.InvalidError("a password needs a user")

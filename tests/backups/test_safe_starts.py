@@ -166,8 +166,8 @@ def test_administrator_corrects_tasks_and_configurations_during_the_hold(make_re
     for task in ("publish", "mail"):
         operator.witan("task", "cancel", "/app/tasks", task)
     operator.witan("task", "purge", "/app/tasks", "--state", "cancelled")
-    assert "canary" in operator.witan("config", "push", "--create", "/app/config", "corrected", "--canary", "10", code=1)
-    operator.witan("config", "push", "--create", "/app/config", "corrected")
+    assert "canary" in operator.witan("config", "push", "/app/config", "corrected", "--canary", "10", code=1)
+    operator.witan("config", "push", "/app/config", "corrected")
     assert "writes are held" in operator.consul("PUT", "/v1/kv/key", b"v").text  # other writes of root are held, too
 
     eventually(lambda: app.run("cat used").endswith("lostcorrected"), 30)

@@ -155,7 +155,8 @@ def test_commands_need_only_the_prefix_of_their_name(callers, by_token):
     user = callers.new(name, f"/{name}/".encode())
     login = f"--token={user.token}" if by_token else f"--user={name}:{access.password_of(name)}"
     for line in ("put @/a 1", "get @/a", "get @/ --prefix", "delete @/a", "lock @/lock -- true",
-                 "elect @/leader -- true", "config push --create @/config -", "config get @/config", "task submit @/tasks x",
+                 "elect @/leader -- true", "config push --create @/config -", "config get @/config",
+                 "task submit @/tasks x",
                  "task list @/tasks", "group members @/group"):
         before, _, program = line.replace("@", f"/{name}").partition(" -- ")
         at(callers.server, *before.split(), login, *(["--", program] if program else []), stdin="1")

@@ -16,9 +16,11 @@ from clusters.recommended import ETCD_PORT
 
 # Each name is the beginning of another one.
 PATHS = ("/cart", "/cart/", "/cart*", "/cart/item", "/consul/shop", "/consul/shop/", "/consul/shopping/")
-KEYS = ("/cart", "/cart/item", "/cart/items", "/cartel/plan", "/consul/shop", "/consul/shop/a", "/consul/shopping/a")
+KEYS = ("/cart", "/cart/item", "/cart/items", "/cartel/plan", "/consul/shop", "/consul/shop/a", "/consul/shopping/a",
+        "/cart.adds/a", "/cart.~v1/a")
+RECIPES = {"--counter": ("/cart", "/cart.adds/a"), "--group": ("/cart/item", "/cart/items", "/cart.~v1/a")}
 SERVICES = ("db", "db2")
-FLAGS = [*((flag, path) for flag in ("--read", "--write") for path in PATHS),
+FLAGS = [*((flag, path) for flag in ("--read", "--write") for path in PATHS), *((flag, "/cart") for flag in RECIPES),
          *((flag, service) for flag in ("--register", "--discover") for service in SERVICES), *[("--sessions",)] * 3]
 FOREIGN = {"role": "witan auth role grant {} readwrite /cartel/ --prefix",
            "policy": """witan consul acl policy create -name {} -rules 'key_prefix "" {{ policy = "write" }}'"""}
@@ -38,6 +40,8 @@ def rights_of(flags):
         for key in (key for key in KEYS if flag in ("--read", "--write") and covers(values[0], key)):
             apis = ("etcd", "zookeeper", "consul") if key.startswith("/consul/") else ("etcd", "zookeeper")
             rights |= {(api, verb, key) for api in apis for verb in ("read", flag[2:])}
+        rights |= {(api, verb, key) for key in RECIPES.get(flag, ()) for api in ("etcd", "zookeeper")
+                   for verb in ("read", "write")}
         if flag == "--register":
             rights |= {(api, "register", *values) for api in ("etcd", "consul")}
         if flag == "--discover":

@@ -1,4 +1,4 @@
-"""Follows "Go back" of docs/operate/upgrade.md on the recommended cluster, from this program to the previous release."""
+"""Follows "Go back" of docs/operate/upgrade.md on the recommended cluster, down to the previous release."""
 
 import pathlib
 

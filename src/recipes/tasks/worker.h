@@ -96,7 +96,7 @@ class Worker {
   Registration registration_;
   Attempts attempts_;
 
-  std::vector<LeaseId> lost_leases_;  // whose revocation the worker has postponed
+  std::vector<LeaseId> lost_leases_;  // the worker has postponed their revocation
   bool drains_ = false;               // takes no tasks, so that only hanging handlers remain
   bool has_abandoned_ = false;
   env::Timer review_timer_;

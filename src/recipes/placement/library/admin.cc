@@ -1,6 +1,5 @@
 // The functions of Placement that read or change keys once.
 #include <algorithm>
-#include <thread>
 #include <utility>
 
 #include <fmt/format.h>
@@ -161,7 +160,9 @@ Result<PlacementSettings> Placement::ensure(const PlacementSpec& spec, const Dur
   while (!found) {
     const client::Resumption rule = library::resumption_of(*engine_);
     if (!rule.keeps_trying() || !rule.waits(found.error(), client::Life::Starting)) return found.error();
-    std::this_thread::sleep_for(seconds(1));
+    TRY(engine_->wait<void>([](client::Api& api, library::Done<void> done) {
+      api.loop().call_at(api.loop().now() + seconds(1), [done = std::move(done)]() mutable { done({}); });
+    }));
     found = library::create_unless_exists(*engine_, keys, wanted);
   }
   const placement::Definition& stored = *found;
