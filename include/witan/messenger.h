@@ -229,11 +229,11 @@ class WITAN_API Messenger {
 
   // Calls all members, also this program if it is one. Errors: NotFound if there are no members. With too few replies:
   // Timeout or Unknown if a call may have run; the message names the first failure.
-  Result<Gathered> gather(std::string method, std::string body, const Wait& wait, Need need = Need::Partial) const;
+  Result<Gathered> gather(std::string method, std::string body, const Wait& wait, Need need = Need::All) const;
   void gather(std::string method, std::string body, const Wait& wait, Need need, Callback<Gathered> done) const;
   // As gather(), but calls only the members whose ids are in `bodies`, each with its own body.
   Result<Gathered> scatter(std::string method, std::map<std::string, std::string> bodies, const Wait& wait,
-                           Need need = Need::Partial) const;
+                           Need need = Need::All) const;
   void scatter(std::string method, std::map<std::string, std::string> bodies, const Wait& wait, Need need,
                Callback<Gathered> done) const;
 

@@ -116,7 +116,7 @@ def test_errors_tell_whether_the_handler_has_run(session):
         with pytest.raises(kind) as caught:
             node.call(method)
         assert caught.value.ran is ran is pickle.loads(pickle.dumps(caught.value)).ran
-        assert node.gather(method, count=1).missing["a"].ran is ran
+        assert node.gather(method, need="partial", count=1).missing["a"].ran is ran
     with pytest.raises(witan.TimeoutError, match="1 of 2 members") as caught:
         node.gather("nested", count=2, timeout=0.1)
     assert caught.value.ran is None

@@ -105,7 +105,7 @@ def test_handlers_of_calls_run_together_and_report_their_exceptions(client, sess
         b.call("divide", "0", to="a")
     with pytest.raises(witan.UnknownError, match="TypeError: a handler returns str, bytes or None, and not int"):
         b.call("number", to="a")
-    gathered = a.gather("divide")
+    gathered = a.gather("divide", need="partial")
     assert gathered.replies == [witan.Reply("b", b"divide a True")]
     assert isinstance(gathered.missing["a"], witan.NotFoundError)
     assert a.scatter("divide", {"a": "2"}, need="all").replies[0].body == b"0.5"

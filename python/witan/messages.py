@@ -150,7 +150,7 @@ class Messenger(Handle[Mode]):
 
     @operation
     async def gather(
-        self, method: str, body: Data = b"", *, need: Need = "partial", count: int = 0, timeout: Duration | None = 30
+        self, method: str, body: Data = b"", *, need: Need = "all", count: int = 0, timeout: Duration | None = 30
     ) -> Gathered:
         """Calls all members. Except with "partial", returns as soon as the need is met, or raises if it cannot be.
 
@@ -165,7 +165,7 @@ class Messenger(Handle[Mode]):
 
     @operation
     async def scatter(
-        self, method: str, bodies: Mapping[str, Data], *, need: Need = "partial", timeout: Duration | None = 30
+        self, method: str, bodies: Mapping[str, Data], *, need: Need = "all", timeout: Duration | None = 30
     ) -> Gathered:
         """As gather(), with a body for each id."""
         pairs = encode(dict[str, bytes], bodies)

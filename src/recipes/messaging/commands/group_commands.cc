@@ -200,7 +200,7 @@ int call_group(const Client& client, const ClientCommand& command, const Argumen
   const Duration timeout = command.connection.options.timeout;
   if (const auto view = node.members(timeout); !view) return fail_reading(command, task, view.error());
   if (all) {
-    Result<Gathered> gathered = node.gather(method, *std::move(body), timeout);
+    Result<Gathered> gathered = node.gather(method, *std::move(body), timeout, Need::Partial);
     return gathered ? print_gathered(*std::move(gathered), command.json) : fail_without_advice(task, gathered.error());
   }
   To to = arguments.has("--by-key") ? To::key(arguments.text("--by-key")) : To::any();

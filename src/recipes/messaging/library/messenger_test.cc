@@ -205,7 +205,7 @@ TEST_F(MessengerTest, StopOfTheCallerStopsTheHandler) {
   });
   EXPECT_EQ(caller.call("a", "wait", "", stop.get_token()).error().code, Code::Timeout);
   stopped.pass();
-  EXPECT_EQ(caller.gather("echo", "", stop.get_token())->missing.size(), 1u);
+  EXPECT_EQ(caller.gather("echo", "", stop.get_token(), Need::Partial)->missing.size(), 1u);
 }
 
 TEST_F(MessengerTest, ManyThreadsCallAtOnce) {
