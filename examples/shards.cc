@@ -8,7 +8,6 @@
 //   4. The holders report the versions of their data, and the newest one is promoted. So a disk that was put back from
 //      an older copy takes no count back, and a directory may return under another id.
 #include <witan/context.h>
-#include <witan/data_versions.h>
 #include <witan/participant.h>
 #include <witan/router.h>
 
@@ -305,28 +304,6 @@ Result<std::string> dispatch(std::deque<Replica>& replicas, const witan::Request
   return "";
 }
 
-// While participants without versions run, the placement refuses. The last participant of a rolling upgrade succeeds.
-Result<> compare_versions(const witan::Placement& placement) {
-  Result<> enabled = witan::DataVersions(placement).enable();
-  if (enabled || enabled.error().code != Code::Refused) return enabled;
-  std::cerr << "versions are not compared yet: " + enabled.error().message + "\n";
-  return {};
-}
-
-// Creates the placement at the first start. Later starts keep an operator's settings. Waits for the cluster.
-Result<> ensure_placement(const witan::Client& client, const witan::Placement& placement, const std::stop_token& stop) {
-  while (!stop.stop_requested()) {
-    const auto stored = placement.ensure({.partitions = kPartitions, .replicas = kReplicas},
-                                         {.strict = true, .min_holders = kMinHolders});
-    const Result<> ready = stored ? compare_versions(placement) : stored.error();
-    if (ready) return {};
-    if (!witan::may_pass(client, ready.error())) return ready.error();
-    std::cerr << "waiting for the cluster: " + ready.error().message + "\n";
-    std::this_thread::sleep_for(1s);
-  }
-  return {};
-}
-
 struct Options {
   std::string endpoints;
   witan::ClientOptions client;
@@ -343,7 +320,9 @@ Result<witan::Client> connect(const Options& options) {
 Result<> run_participant(const witan::Client& client, const Options& options) {
   const std::stop_token stop = stop_on_signals();
   const witan::Placement placement(client, kPlacement);
-  const Result<> ensured = ensure_placement(client, placement, stop);
+  // Creates the placement at the first start. Later starts keep an operator's settings.
+  const auto ensured = placement.ensure({.partitions = kPartitions, .replicas = kReplicas},
+                                        {.strict = true, .min_holders = kMinHolders});
   if (!ensured) return ensured.error();
 
   const witan::Session session(client, options.ttl);

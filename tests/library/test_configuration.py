@@ -113,7 +113,7 @@ def test_bytes_arrive_unchanged(config):
     config.follow("file", "--check", f"cat > {config.directory}/checked")
     for data in (b"\xef\xbb\xbfa=1\r\nb=2\r", b"", bytes(range(256)) * 4096):
         (config.directory / "source").write_bytes(data)
-        assert config.run("push", config.directory / "source").returncode == 0
+        assert config.run("push", config.directory / "source", "--create", "--allow-empty").returncode == 0
         assert config.file("file") == config.file("checked") == config.run("get").stdout == data
 
 

@@ -38,7 +38,8 @@ int main(int, char** argv) {
   const auto put = client.put("/schema", "42");
   if (!put) return std::cerr << put.error().message << '\\n', 1;
   witan::Session session(client, 10s);
-  if (!witan::Mutex(session, "/locks/migration").lock(5s)) return 2;
+  const auto lock = witan::Mutex(session, "/locks/migration").lock(5s);
+  if (!lock) return 2;
   std::cout << client.get("/schema")->value << '\\n';
 }
 """

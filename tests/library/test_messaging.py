@@ -239,12 +239,12 @@ def test_second_signal_ends_the_running_command(subject, make_group, tmp_path):
 
 
 def test_killed_member_is_passed_over_and_a_stranger_on_its_port_refuses(group):
-    dead = group.join("a", "--ttl", "60s")
+    dead = group.join("a", "--ttl", "60s", "--insecure-calls")  # a certificate would reject the stranger earlier
     group.join("b")
     dead.close()
     assert [group.ok("call", "m", "x") for _ in range(5)] == ["b x"] * 5
     assert "member a cannot be reached" in group.error("call", "m", "x", "--to", "a")
-    group.join("c", "--listen", dead.address)
+    group.join("c", "--listen", dead.address, "--insecure-calls")
     assert "its port belongs to the member c" in group.error("call", "m", "x", "--to", "a")
 
 

@@ -224,7 +224,9 @@ def test_mirror_needs_exactly_the_documented_rights(make_recommended):
     assert "the copy equals" in reader.witan(*words(auditor), "--verify")
     source.operator.witan("auth", "user", "revoke", "reader", "reader")
     wait_for(mirror, "permission denied")
-    assert mirror.wait() == 1
+    source.operator.witan("put", "/a/3", "meanwhile")
+    source.operator.witan("auth", "user", "grant", "reader", "reader")
+    eventually(lambda: "/a/3" in auditor.witan("get", "--prefix", "/a/"))
 
 
 def test_mirror_continues_after_a_full_quota(make_cluster, tmp_path):
@@ -420,7 +422,8 @@ def test_mirror_stops_at_a_change_that_an_acl_hides(make_recommended):
     znodes.set_acls("/shop/limit", CREATOR_ALL_ACL)
     znodes.set("/shop/limit", b"new")
     znodes.create("/shop/later", b"open")
-    assert mirror.process.wait(30) == 1 and "a znode's ACL" in mirror.log()
+    mirror.logs("a znode's ACL")
+    mirror.stop()
     assert "a znode's ACL" in mirror.run(command, code=1)
     assert "/shop/later" not in b.witan("get", "--prefix", "/shop/")
     assert '"/shop/limit" has an ACL' in a.operator.run(command + " --once", code=3)

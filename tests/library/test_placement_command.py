@@ -117,7 +117,7 @@ def test_wrong_usage_and_unknown_names_get_clear_errors(witan_db):
     db.refuses("show", "--key user-17", "--for-key", code=2)
     db.refuses("set", "--delay 1s --prefer 4=a", "the partitions are 0 to 3")
     db.refuses("set", "--delay 1s --prefer 1=x", "has no participant x")
-    db.refuses("set", "--delay 1s --accept-data-loss 1", "is not strict")
+    db.refuses("set", "--delay 1s --accept-data-loss 1", "does not wait for a holder")
     assert db.json("show")["spec"]["delay_ms"] == 30_000
     db.refuses("set", "--prefer 1=x", "--force")
     db("set", "--prefer 1=x --force")

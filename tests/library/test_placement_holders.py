@@ -54,7 +54,7 @@ def test_flags_of_strict_placements_are_refused_elsewhere(db):
     db.refuses("create", "--partitions 1 --replicas 2 --min-holders 2", "needs --strict", code=2)
     db.refuses("create", "--partitions 1 --strict --model online-offline", "strict")
     db("create", "--partitions 1 --replicas 2")
-    for flags in ("--strict", "--min-holders 2", "--accept-data-loss all"):
+    for flags in ("--strict", "--min-holders 2"):
         db.refuses("set", flags, "not strict")
     db.refuses("holders", f"--partition 0 --fencing-token {1 << 40}", "not strict")
     for words in ("set --accept-data-loss some", "admit x --partition 0", "show --ready"):
@@ -65,7 +65,7 @@ def test_wait_says_that_partitions_have_no_primary(db):
     db("create", "--partitions 2")
     # A placement without participants is settled before its controller runs.
     line_with(db.start("controller"), "is the controller now")
-    assert "is not ready: settled; 2 partitions without a primary" in db("show", "--wait").stderr
+    assert "is not ready: settled; 2 partitions without a primary" in db("show", "--wait", code=3).stderr
     db.refuses("show", "--wait 0s --ready", "2 partitions without a primary", code=124)
     db.join("a")
     status = db.json("show", "--wait --ready")
@@ -128,7 +128,7 @@ def test_strict_partition_waits_until_its_loss_is_accepted(db):
     second = db.join("a", f"{flags} new", admitting(db))
     line_with(second, "is the controller now")
     assert "--accept-data-loss: 1 partition" in db("set", "--accept-loss").stdout
-    shown = db("show", "--wait")
+    shown = db("show", "--wait", code=3)
     assert "1 partition waiting for a holder" in shown.stderr and "--accept-data-loss" in shown.stdout
     partition = db.json("show", "--partition 0")
     assert partition["waiting"] and partition["holders"] == [{"id": "a", "storage": "old", "present": False}]

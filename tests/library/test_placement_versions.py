@@ -120,7 +120,8 @@ def test_participant_without_versions_and_the_comparison_exclude_each_other(db):
     assert plain.interrupt(LIMIT_S) == 0
     db("versions", "--compare on")
     db("set", "--delay 1m")
-    line_with(db.join("a"), "--version-command")
+    line_with(db.join("a"), "--storage")
+    line_with(db.join("a", "--storage a"), "--version-command")
 
 
 @pytest.mark.accept

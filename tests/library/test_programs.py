@@ -5,6 +5,7 @@ import json
 import os
 import signal
 import subprocess
+import time
 
 import pytest
 
@@ -33,8 +34,8 @@ class Commands(contextlib.ExitStack):
     def argv(self, command, *words):
         return [harness.require_witan(), *command.split(), self.name, "--endpoints", self.server.endpoint, *words]
 
-    def run(self, command, *words, code=0):
-        done = access.run(*self.argv(command, *words))
+    def run(self, command, *words, code=0, stdin=""):
+        done = access.run(*self.argv(command, *words), stdin=stdin)
         assert done.returncode == code, done.stdout + done.stderr
         return done
 
@@ -77,7 +78,7 @@ class Commands(contextlib.ExitStack):
                 eventually(lambda: "is a member" in owner.line(TIMEOUT_S))
                 self.start("group call", "method", "body", "--timeout=1h")
             case "--check" | "--reload":
-                self.run("config push", "--create", "-")
+                self.run("config push", "--create", "-", stdin="1")
                 owner = self.start("config follow", self.directory / "file", "--limit=1h", kind, script)
             case "script check":
                 owner = self.member({"check": {"name": "c", "args": words, "interval": "1s", "timeout": "1h"}})
@@ -92,11 +93,12 @@ def witan(server, tmp_path):
         yield commands
 
 
+AWAITING = ("lock", "elect", "task work")  # these commands wait for the process group of their program
 # The processes that outlive a program which succeeds.
 DAEMONS = {"group", "daemon"}
 SURVIVORS = {
-    **dict.fromkeys(["lock", "elect", "consul lock", "consul watch", "watch handler"], Family.KINDS),
-    **dict.fromkeys(["task work", "placement join", "group join", "--check", "--reload", "script check"], DAEMONS),
+    **dict.fromkeys(["consul lock", "consul watch", "watch handler"], Family.KINDS),
+    **dict.fromkeys([*AWAITING, "placement join", "group join", "--check", "--reload", "script check"], DAEMONS),
 }
 
 
@@ -126,7 +128,12 @@ def test_program_that_succeeds_keeps_its_daemons(witan, kind):
     family = witan.family()
     watchdog = witan.directory / "watchdog"
     owner = witan.owner(kind, family.script + f"echo $PPID > {watchdog}")
-    eventually(lambda: watchdog.exists() and watchdog.read_text() and not runs(int(watchdog.read_text())), TIMEOUT_S)
+    eventually(lambda: watchdog.exists() and watchdog.read_text(), TIMEOUT_S)
+    if kind in AWAITING:
+        time.sleep(0.5)
+        assert runs(int(watchdog.read_text())) and family.running() == Family.KINDS
+        os.kill(family.started()["child"], signal.SIGKILL)
+    eventually(lambda: not runs(int(watchdog.read_text())), TIMEOUT_S)
     owner.kill()
     owner.wait()
     assert family.running() == SURVIVORS[kind]
@@ -134,7 +141,7 @@ def test_program_that_succeeds_keeps_its_daemons(witan, kind):
 
 def test_timed_out_script_check_and_reload_leave_no_process(witan):
     check, reload = witan.family("check"), witan.family("reload")
-    witan.run("config push", "--create", "-")
+    witan.run("config push", "--create", "-", stdin="1")
     witan.start("config follow", witan.directory / "file", "--limit=3s", "--reload", reload.script + "wait")
     words = ["sh", "-c", check.script + "wait"]
     witan.member({"check": {"name": "c", "args": words, "interval": "1s", "timeout": "3s"}})

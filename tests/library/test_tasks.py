@@ -38,7 +38,8 @@ def own_queue(make_cluster):
 @harness.on_etcd_in_ci
 def test_tasks_run_by_priority_and_dependency_and_keep_their_results(queue):
     assert queue("submit", "first", "--id", "a").stdout == b"a\n"
-    assert json.loads(queue("submit", "again", "--id", "a", "--json").stdout) == {"id": "a", "existed": True}
+    assert b"other data" in queue("submit", "again", "--id", "a", code=1).stderr
+    assert json.loads(queue("submit", "first", "--id", "a", "--json").stdout) == {"id": "a", "existed": True}
     queue("submit", "-", "--id", "b", "--after", "a", "--priority", "9", data=b"\0\xff" * 500_000)
     queue("submit", "", "--id", "low", "--priority", "-1")
     urgent = queue("submit", "urgent", "--priority", "1").stdout.decode().strip()
@@ -125,14 +126,12 @@ def test_task_of_a_killed_worker_returns(queue):
     assert queue.tasks()["a"]["error"] == "the worker first died or lost its session"
 
 
-def test_task_whose_processes_were_killed_has_a_warning(queue):
-    queue("submit", "0.2", "--id", "brief")
-    queue("submit", "600", "--id", "endless")
+def test_task_is_done_only_when_its_processes_have_ended(queue):
+    queue("submit", "0.5", "--id", "brief")
+    queue("submit", "600", "--id", "endless", "--attempts", "1", "--attempt-timeout", "2s")
     queue.work('seconds=$(cat); sleep "$seconds" > /dev/null 2>&1 &')
-    queue("wait")
-    tasks = queue.tasks()
-    assert not tasks["brief"].get("error") and tasks["endless"]["error"].startswith("warning: processes")
-    assert b"warning: processes" in queue("wait", "endless").stderr
+    queue("wait", "brief")
+    eventually(lambda: queue.tasks()["endless"]["state"] == "failed", LIMIT_S)
 
 
 def test_schedule_ticks_and_retention_deletes_all_keys(queue):
@@ -149,7 +148,7 @@ def test_schedule_ticks_and_retention_deletes_all_keys(queue):
 def test_wait_tells_a_missing_queue_from_an_empty_one(queue):
     missing = queue("wait", code=4)
     assert b"does not exist" in missing.stderr and missing.stdout == b""
-    for words, code in (("cancel --all", 4), ("purge --state done", 4), ("list", 0), ("retry --failed", 0)):
+    for words, code in (("cancel --all", 4), ("purge --state done", 4), ("list", 0), ("retry --failed", 4)):
         assert b"does not exist" in queue(*words.split(), code=code).stderr
     queue("schedule", "rare", "--cron", "@annually")
     assert b"the queue has no tasks" in queue("wait").stderr
@@ -235,7 +234,7 @@ def test_new_worker_reports_the_full_quota_of_etcd(make_cluster):
     assert queue.tasks() == {}
 
 
-def test_missing_rights_and_a_wrong_password_end_a_worker(own_queue):
+def test_wrong_password_ends_a_new_worker_and_a_running_worker_waits_for_its_right(own_queue):
     queue, _ = own_queue()
     for words in ("user add root:secret", "user grant-role root root", "user add ann:secret", "role add crew",
                   "user grant-role ann crew", "role grant-permission crew readwrite /q/ --prefix", "auth enable"):
@@ -249,8 +248,10 @@ def test_missing_rights_and_a_wrong_password_end_a_worker(own_queue):
     harness.etcdctl(queue.endpoints, "--user", "root:secret", "role", "grant-permission", "crew", "read", "/q/",
                     "--prefix")
     queue("submit", "", "--id", "b", "--user", "root:secret")
-    assert worker.wait(LIMIT_S) == 1
-    assert "permission denied" in worker.read(2)[1]
+    eventually(lambda: "permission denied" in worker.line(LIMIT_S), LIMIT_S)
+    harness.etcdctl(queue.endpoints, "--user", "root:secret", "role", "grant-permission", "crew", "readwrite", "/q/",
+                    "--prefix")
+    queue("wait", "b", "--user", "root:secret")
 
 
 def test_bad_input_gets_a_clear_error_and_harms_no_other_task(queue):
