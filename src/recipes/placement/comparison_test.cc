@@ -300,8 +300,14 @@ TEST_F(VersionsTest, NewIdDisplacesNoOtherOwnerWhileAStepIsUndecided) {
   EXPECT_THAT(present, testing::UnorderedElementsAre("A", "B", "c"));
 }
 
+const Definition kTrusting{.partitions = 1,
+                           .delay = {},
+                           .max_absent_percent = 100,
+                           .strictness = kStrict,
+                           .extensions = {.trusts_holders = true}};
+
 TEST_F(VersionsTest, WithoutVersionsANewIdOnlyBeginsTheNextEpoch) {
-  define({.partitions = 1, .delay = {}, .max_absent_percent = 100, .strictness = kStrict});
+  define(kTrusting);
   start("a", {.storage = "disk"});
   run();
   crash("a");
@@ -316,7 +322,7 @@ TEST_F(VersionsTest, WithoutVersionsANewIdOnlyBeginsTheNextEpoch) {
 }
 
 TEST_F(VersionsTest, PartitionThatBeginsOnItsOldStorageIsPlannedThere) {
-  define({.partitions = 1, .delay = {}, .max_absent_percent = 100, .strictness = kStrict});
+  define(kTrusting);
   start("a", {.storage = "disk"});
   run();
   crash("a");

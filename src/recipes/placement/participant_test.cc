@@ -294,7 +294,7 @@ TEST_F(PlacementTest, HangingHandlersStayWithinTheirLimitAcrossALostLease) {
   EXPECT_LE(at("a").running.size(), 50 + 8 + 256);
 }
 
-TEST_F(PlacementTest, ChangedPasswordEndsTheParticipantWithTheError) {
+TEST_F(PlacementTest, ParticipantWaitsWithoutReplicasWhileItsPasswordIsRejected) {
   etcd_.require_password({"u", "old"});
   define({.partitions = 1});
   start("a").process.api.set_user({"u", "old"});
@@ -304,9 +304,11 @@ TEST_F(PlacementTest, ChangedPasswordEndsTheParticipantWithTheError) {
   etcd_.end_tokens();
   etcd_.put(kKeys.owners(0), "{");  // Only the controller has something to write.
   run(seconds(60));
-  ASSERT_TRUE(at("a").end);
-  EXPECT_THAT(at("a").end->error().message, HasSubstr("password"));
   EXPECT_EQ(loads(), "a:0/0");
+  etcd_.require_password({"u", "old"});
+  run(seconds(60));
+  EXPECT_FALSE(at("a").end);
+  EXPECT_EQ(loads(), "a:1/1");
 }
 
 TEST_F(PlacementTest, WrongOrderMakesNoSecondPrimary) {

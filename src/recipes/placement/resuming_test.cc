@@ -21,7 +21,7 @@ class PlacementResumes : public PlacementTest {
   }
   void serve() {
     define({.partitions = 2});
-    start_trying("a");
+    start("a");
     expect_serving();
   }
   void expect_serving() {
@@ -93,9 +93,11 @@ TEST_F(PlacementResumes, LongDenialFreesTheRolesUntilTheRightReturns) {
   expect_serving();
 }
 
-TEST_F(PlacementResumes, DenialEndsAParticipantWithoutTheOption) {
-  settle({.partitions = 2}, "a");
-  lose_right_for(seconds(10));
+TEST_F(PlacementResumes, DenialAtTheStartEndsAParticipantWithoutTheOption) {
+  define({.partitions = 2});
+  set_right(false);
+  start("a");
+  run(seconds(10));
   EXPECT_EQ(at("a").end.value_or(Error{Code::Timeout, "runs"}).error().code, Code::Refused);
 }
 

@@ -158,7 +158,10 @@ TEST_F(TaskQueueTest, ResultOfAnOutageIsStoredAfterwards) {
   run();
   const LeaseId lease = worker.session.lease();
   worker.process.network.freeze(true);
-  run(seconds(15));
+  for (int second = 0; second < 15; ++second) {
+    client_.api.keep_alive({.id = lease}, seconds(1), [](const auto&) {});
+    run(seconds(1));
+  }
   EXPECT_EQ(worker.lost, 2);
   worker.finish("complete", {.text = "result"});
   worker.finish("stopped", {.text = "half", .ignores_loss = false});
