@@ -156,15 +156,15 @@ def test_commands_need_only_the_prefix_of_their_name(callers, by_token):
     login = f"--token={user.token}" if by_token else f"--user={name}:{access.password_of(name)}"
     for line in ("put @/a 1", "get @/a", "get @/ --prefix", "delete @/a", "lock @/lock -- true",
                  "elect @/leader -- true", "config push --create @/config -", "config get @/config",
-                 "task submit @/tasks x",
-                 "task list @/tasks", "group members @/group"):
+                 "task submit @/tasks x", "task list @/tasks", "group members @/group"):
         before, _, program = line.replace("@", f"/{name}").partition(" -- ")
         at(callers.server, *before.split(), login, *(["--", program] if program else []), stdin="1")
     words = [harness.require_witan(), "watch", f"/{name}/a", "--from=1", login, "--endpoints", callers.server.endpoint]
     with harness.RunningProcess(words, env=access.clean_environment()) as watch:
         assert watch.line() == f"put\t/{name}/a\t1"
         callers.root.revoke(name)
-        assert watch.wait() == 1
+        callers.root.put(f"/{name}/a".encode(), b"hidden")
+        assert "permission denied" in watch.line(30)
     assert "permission denied" in at(callers.server, "lock", f"/{name}/lock", login, "--", "true", code=1)
 
 
