@@ -115,7 +115,7 @@ struct Reader {
     } else if constexpr (kIs<T, std::chrono::duration>) {
       return read_duration(value);
     } else if constexpr (std::is_same_v<T, Error>) {
-      return Error{read<Code>(value[0]), read_bytes(value[1])};
+      return Error{static_cast<Code>(read_integer(value[0], 0, UINT8_MAX)), read_bytes(value[1])};
     } else if constexpr (std::is_same_v<T, Wait>) {
       return value.is_none() ? Wait(stop) : Wait(read_duration(value), stop);
     } else if constexpr (std::is_same_v<T, std::stop_token>) {

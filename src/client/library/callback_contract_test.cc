@@ -186,10 +186,11 @@ TEST_P(CallbackContractTest, FunctionMayCrashCallTheLibraryBlockAndThrow) {
   EXPECT_TRUE(eventually([this] { return gate->is_entered.load(); }));
   EXPECT_TRUE(Mutex(Session(client), stage->name + "-lock").lock(60s));  // needs the loop and a new lease
 
-  const bool is_printed = GetParam().kind == Kind::Callback;
+  const bool is_printed = GetParam().kind == Kind::Callback || GetParam().kind == Kind::LoggedHandler;
   const ErrorOutput output;
   gate->release.set_value();
-  EXPECT_TRUE(eventually([&] { return is_printed ? output.text().contains(kMishap) : stage->has_failed(); }));
+  EXPECT_TRUE(eventually([&] { return !is_printed || output.text().contains(kMishap); }));
+  EXPECT_TRUE(eventually([&] { return GetParam().kind == Kind::Callback || stage->has_failed(); }));
   EXPECT_TRUE(await_callbacks(client, 60s));
   EXPECT_EQ(output.text().contains(kMishap), is_printed);
 }

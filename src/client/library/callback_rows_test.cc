@@ -31,6 +31,7 @@ namespace {
 using namespace std::chrono_literals;
 constexpr Kind kCallback = Kind::Callback;
 constexpr Kind kHandler = Kind::Handler;
+constexpr Kind kLogged = Kind::LoggedHandler;
 constexpr Kind kInline = Kind::Inline;
 using Text = Result<std::string>;
 
@@ -153,8 +154,8 @@ void answer_with(Stage& s, Function function) {
 
 std::vector<Row> rows_of_messages() {
   return {
-      {"messenger.h handle", kHandler, [](Stage& s) { answer_with(s, Handler(s.hook.returning(Text("")))); }},
-      {"messenger.h handle", kHandler, [](Stage& s) { answer_with(s, DeferredHandler(s.hook)); }},
+      {"messenger.h handle", kLogged, [](Stage& s) { answer_with(s, Handler(s.hook.returning(Text("")))); }},
+      {"messenger.h handle", kLogged, [](Stage& s) { answer_with(s, DeferredHandler(s.hook)); }},
       {"messenger.h start", kCallback, [](Stage& s) { s.make<Messenger>(s.session, s.name).start(60s, s.hook); }},
       {"messenger.h leave", kCallback, [](Stage& s) { member(s).leave(60s, s.hook); }},
       {"messenger.h members", kCallback, [](Stage& s) { member(s).members(60s, 1, s.hook); }},
@@ -209,7 +210,7 @@ std::vector<Row> rows_of_tasks() {
       {"tasks.h wait", kCallback, [](Stage& s) { s.keep(queue_with(s).wait("none", Callback<TaskInfo>(s.hook))); }},
       {"tasks.h on_idle", kCallback, [](Stage& s) { s.keep(s.make<TaskQueue>(s.client, s.name).on_idle(s.hook)); }},
       {"tasks.h observe", kCallback, [](Stage& s) { s.keep(queue_with(s).observe(s.hook)); }},
-      {"tasks.h work", kHandler, [](Stage& s) { work(s, queue_with(s), s.hook.returning(Text(""))); }},
+      {"tasks.h work", kLogged, [](Stage& s) { work(s, queue_with(s), s.hook.returning(Text(""))); }},
       {"tasks.h rule", kHandler,
        [](Stage& s) { work(s, queue_with(s), succeed, {.rule = s.hook.returning(std::optional<size_t>(0))}); }},
       {"tasks.h on_start", kCallback, [](Stage& s) { work(s, queue_with(s), succeed, {.on_start = s.hook}); }},
@@ -310,9 +311,9 @@ const Placement& with_a_primary(Stage& s) {
 
 std::vector<Row> rows_of_participants() {
   return {
-      {"participant.h run", kHandler,
+      {"participant.h run", kLogged,
        [](Stage& s) { placement_of(s), take_part(s, participant(s), s.hook.returning(Result<>())); }},
-      {"participant.h run_with_data", kHandler,
+      {"participant.h run_with_data", kLogged,
        [](Stage& s) {
          placement_of(s), take_part_with_data(s, participant(s), {"disk"}, s.hook.returning(Result<>()));
        }},
@@ -320,12 +321,12 @@ std::vector<Row> rows_of_participants() {
        [](Stage& s) { placement_of(s), take_part(s, participant(s, {.id = "a", .on_notice = s.hook})); }},
       {"participant.h on_start", kCallback,
        [](Stage& s) { placement_of(s), take_part(s, participant(s), obey, {.on_start = s.hook}); }},
-      {"participant.h handle", kHandler,
+      {"participant.h handle", kLogged,
        [](Stage& s) {
          const Messenger& messenger = serve(s, s.hook.returning(Text("")));
          router(s).call(messenger, "k", "m", "", 600s, {}, into(s.seen));
        }},
-      {"participant.h work", kHandler, work_at_the_primary},
+      {"participant.h work", kLogged, work_at_the_primary},
       {"participant.h read_version", kHandler, report_a_version},
   };
 }

@@ -176,14 +176,14 @@ void Attempts::finish(RunId id, Outcome outcome) {
     case Outcome::Kind::Done:
       return commit(
           id, std::make_shared<const Write>(completion(context_.keys, attempt.claim, std::move(outcome.text), now)));
-    case Outcome::Kind::Hopeless: return end_with(id, failed(record, outcome.text, now));
+    case Outcome::Kind::Hopeless: return fail_with(id, failed(record, outcome.text, now));
     case Outcome::Kind::Failed: break;
   }
   // The task has not caused a stop, so the attempt does not count. During the grace, the signal of the stop may have
   // ended a child process of the handler. Only a handler that asks for a pause has certainly failed by itself.
   if (attempt.interrupted || (stopping_ && !outcome.pause)) return end_with(id, given_back(record));
   const bool is_deferred = outcome.may_precede_stop && take_deferral();
-  if (!is_deferred) return end_with(id, attempt_failed(record, outcome.text, now, outcome.pause));
+  if (!is_deferred) return fail_with(id, attempt_failed(record, outcome.text, now, outcome.pause));
 
   // 1. A supervisor signals all processes. 2. A child process ends, and its handler fails. 3. stop() is called.
   // Test: TaskQueueTest.FailureJustBeforeOrDuringAStopSpendsNoAttempt
@@ -218,11 +218,19 @@ void Attempts::await_return(RunId id) {
 void Attempts::end_deferred(RunId id) {
   const Attempt& attempt = attempts_.at(id);
   CHECK(attempt.phase == Attempt::Phase::Deferred);
-  end_with(id, attempt_failed(attempt.claim.record, attempt.error, loop_.wall()));
+  fail_with(id, attempt_failed(attempt.claim.record, attempt.error, loop_.wall()));
 }
 
 void Attempts::release(RunId id) {
   if (const Attempt* attempt = find_claimed(id)) end_with(id, given_back(attempt->claim.record));
+}
+
+void Attempts::fail_with(RunId id, const Record& record) {
+  const Claim& claim = attempts_.at(id).claim;
+  context_.session.api().troubles().report(
+      {Code::Unknown, fmt::format("attempt {} of the task {} has failed: {}", record.attempts, claim.id, record.error),
+       Error::Kind::Handler});
+  end_with(id, record);
 }
 
 void Attempts::end_with(RunId id, const Record& record) {

@@ -101,9 +101,10 @@ struct Stage {
 };
 
 enum class Kind : uint8_t {
-  Callback,  // its exception is printed
-  Handler,   // its exception fails its work
-  Inline,    // its exception leaves the call that has received the function
+  Callback,       // its exception is printed
+  Handler,        // its exception fails its work
+  LoggedHandler,  // both
+  Inline,         // its exception leaves the call that has received the function
 };
 
 struct Row {

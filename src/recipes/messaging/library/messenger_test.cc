@@ -149,9 +149,10 @@ TEST_F(MessengerTest, ErrorsAndExceptionsOfHandlersReachTheCaller) {
   a.handle("throw", [](const Request&) -> std::string { throw std::runtime_error("broken"); });
   a.handle("drop", [](const Request&, const Responder&) {});
   a.handle("*", [](const Request&, const Responder&) { throw 1; });
-  EXPECT_EQ(caller.call("a", "error", "", kLong).error(), (Error{Code::Exists, "member a failed: from caller"}));
+  EXPECT_EQ(caller.call("a", "error", "", kLong).error(),
+            (Error{Code::Exists, "member a failed: from caller", Error::Kind::Handler}));
   EXPECT_EQ(caller.call("a", "throw", "", kLong).error(),
-            (Error{Code::Unknown, "member a failed: the handler threw an exception: broken"}));
+            (Error{Code::Unknown, "member a failed: the handler threw an exception: broken", Error::Kind::Handler}));
   EXPECT_THAT(caller.call("a", "drop", "", kLong).error().message, HasSubstr("without an answer"));
   EXPECT_THAT(caller.call("a", "other", "", kLong).error().message, HasSubstr("threw an exception"));
   EXPECT_TRUE(caller.call("a", "echo", "", kLong));

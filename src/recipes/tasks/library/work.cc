@@ -219,18 +219,11 @@ class TaskWork {
       if (const milliseconds pause = run->retry_pause; pause >= milliseconds(0)) outcome.pause = pause;
       outcome.ignores_loss = run->keeps_result || !holding->is_watched;
       outcome.may_precede_stop = !outcome.pause && !run->completes_itself;
-      if (outcome.kind != tasks::Outcome::Kind::Done && !run->completes_itself) report_failure(attempt, outcome.text);
       tell([&crew = *crew_, id = run->id, outcome = std::move(outcome)](tasks::Worker& worker) mutable {
         worker.finish(id, std::move(outcome));
         crew.holdings.extract(id).mapped()->release();
       });
     }
-  }
-
-  void report_failure(const TaskAttempt& attempt, const std::string& text) {
-    session_->engine().report(
-        {Code::Unknown, fmt::format("attempt {} of the task {} has failed: {}", attempt.attempt(), attempt.id(), text),
-         Error::Kind::Handler});
   }
 
   std::optional<TaskCrew::Started> next_start() {
