@@ -114,6 +114,6 @@ def test_command_of_the_archive_unit_archives_the_packaged_server(shell):
 
 def test_program_builds_with_the_headers_and_runs_without_them(shell):
     shell("dpkg -i /mnt/libwitan*_1_*.deb; cat > /tmp/test.cc", library_package.TEST_PROGRAM)
-    shell("g++ -std=c++23 /tmp/test.cc -o /tmp/test $(pkg-config --cflags --libs witan)")
+    shell(f"{shutil.which("g++")} -std=c++23 /tmp/test.cc -o /tmp/test $(pkg-config --cflags --libs witan)")
     shell("dpkg --remove libwitan-dev; dpkg -i /mnt/libwitan0*_2_*.deb")
     assert shell("/tmp/test") == "42"

@@ -11,7 +11,7 @@ import { Heading, Names } from "./recipes";
 import { TitledValue } from "./values";
 
 const ROWS = 200;
-const push = (name: Bytes): string => `witan config push ${quoted(name)} FILE`;
+const push = (name: Bytes): string => `witan config push ${quoted(name)} FILE --create`;
 
 /** Numbers repeat after a restore, so the checksum is a part of a version's name. */
 const isSame = (one: unknown, other?: Fields): boolean =>
