@@ -42,7 +42,8 @@ def task_command(queue, data):
 PLACEMENT = ("witan placement show /placement/db --wait 2s; echo exit $?", "exit 0")
 IN_CPP = {
     "locks": lock_visit("  if (lock->transaction()", "/locks/migration"),
-    "synchronization": Visit("  std::promise<bool>", "witan list locks /limits/restarts/ | grep -c semaphore", "1", "0"),
+    "synchronization": Visit("  std::promise<bool>", "witan list locks /limits/restarts/ | grep -c semaphore",
+                             "1", "0"),
     "groups": Visit("  {\n    // Usually", "witan list groups /groups/workers/", "/groups/workers"),
     "caches": Visit("  const auto changed", "witan put /database/user ops; echo exit $?", "exit 0"),
     "messages": Visit("  const witan::Messenger caller", "witan group call /groups/search query cats --to s2",

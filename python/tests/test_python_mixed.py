@@ -78,4 +78,5 @@ def test_ten_thousand_tasks_end_once_and_nothing_has_two_holders(tmp_path, is_fr
         assert all(int(entry.value) == entry.version for entry in client.list("/counts/"))
         holders = {("lock" in entry.key, entry.key[-3:-1]) for entry in client.list("/seen/")}
         assert holders == set(itertools.product((False, True), ("cc", "py")))
-        eventually(lambda: sorted(reply.body.decode() for reply in node.gather("name", need="partial").replies) == NAMES, 60)
+        eventually(lambda: sorted(one.body.decode() for one in node.gather("name").replies) == NAMES, 60,
+                   ignoring=witan.Error)
