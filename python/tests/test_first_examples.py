@@ -21,7 +21,7 @@ from helpers import with_package
 from pages.page_commands import Page
 from waiting import eventually
 
-OUTAGE_S = 12  # beyond the default TTL
+OUTAGE_S = 16  # the default TTL ends, and a client reports failures that have lasted for 10 s
 
 
 class Visit(NamedTuple):
@@ -167,7 +167,7 @@ def test_first_examples_serve_another_machine_through_an_outage_a_renewal_and_a_
         time.sleep(OUTAGE_S)
         cluster.start()
         check_all()
-        assert "requests keep failing" in (hosts["registry"].folder / "errors").read_text()
+        assert "cannot connect" in (hosts["registry"].folder / "errors").read_text()
 
         operator.witan("grant", "app", "--renew")
         for machine in (visitor, *hosts.values()):

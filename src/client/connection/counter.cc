@@ -203,7 +203,7 @@ TxnRequest Counter::request(std::optional<int64_t> sum) const {
 void Counter::on_added(const TxnResponse& response, int64_t sum) {
   value_revision_ = response.header.revision;
   marker_revision_ = response.header.revision;
-  last_added_ = response.header.revision;
+  restores_at_add_ = session_.api().restores();
   finish(std::exchange(value_, sum), yield(response.range(2)));
 }
 
@@ -227,8 +227,8 @@ void Counter::on_conflict(const TxnResponse& response) {
   changed_ = unsure_;  // the lease may have expired unnoticed, which deletes the marker
   if (!value) return fail_all(value.error());
   // An absent counter may be younger than the backup, which only an object that has used the counter can know.
-  const Revision written = value_revision_ != 0 ? value_revision_ : last_added_;
-  if (written != 0 && written <= restored_) {
+  const bool was_used = restores_at_add_ && *restores_at_add_ != session_.api().restores();
+  if (value_revision_ == 0 ? was_used : value_revision_ <= restored_) {
     value_revision_ = kNoRevision;
     return fail_all(
         {Code::Refused, fmt::format("a restore may have rolled the counter {0} back to {1}, so it would repeat "

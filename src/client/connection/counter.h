@@ -89,9 +89,9 @@ class Counter {
   std::string marker_;            // the key that names the last batch of this counter
   Revision marker_revision_ = 0;  // mod_revision of marker_; 0: absent
 
-  LeaseId checked_lease_ = 0;  // during which restored_ was read
-  Revision restored_ = 0;      // as RangeResponse::restored
-  Revision last_added_ = 0;    // the revision of the last increment of this object
+  LeaseId checked_lease_ = 0;                // during which restored_ was read
+  Revision restored_ = 0;                    // as RangeResponse::restored
+  std::optional<uint64_t> restores_at_add_;  // Api::restores() at the last increment of this object
 
   Revision waiting_revision_ = 0;  // of the last session that was seen waiting
   Instant waiting_seen_;
