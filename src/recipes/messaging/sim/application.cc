@@ -36,7 +36,7 @@ class Messenger final : public Instance {
         messaging::Membership::Handlers{.on_claim = [this] { server_.open(); },
                                         .on_joined = [](const messaging::Member&) {},
                                         .on_refused = [this](const Error&) { has_ended_ = true; }});
-    call_all();
+    keep_calling();
   }
 
   void stop() override {
@@ -46,7 +46,10 @@ class Messenger final : public Instance {
       server_.drain([this] { has_ended_ = true; });
     }));
   }
-  void forget_work() override { answered_.clear(); }
+  void forget_work() override {
+    answered_.clear();
+    call_all();
+  }
   std::string missing(const std::set<std::string>& running) const override {
     std::set<std::string> seen;
     for (const messaging::Member& member : caller_.directory().members()) seen.insert(member.id);
@@ -77,7 +80,10 @@ class Messenger final : public Instance {
         if (reply.outcome.result) answered_.insert(id);
       }));
     }
-    after(seconds(4), [this] { call_all(); });
+  }
+  void keep_calling() {
+    call_all();
+    after(seconds(4), [this] { keep_calling(); });
   }
 
   std::set<std::string> answered_;

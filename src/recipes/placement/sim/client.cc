@@ -134,7 +134,7 @@ class PlacementClient final : public Workload {
     }
     const bool has_old_copy = gets_old_disks() && old_disk_.identity == disk.identity;
     if (has_old_copy && rng_.chance(recorded_.parameters.old_disks, 100)) put_back_old_copy(disk);
-    profile_.storage = disk.identity;
+    if (recorded_.parameters.declares_data) profile_.storage = disk.identity;
   }
 
   void start_program() {
@@ -145,7 +145,7 @@ class PlacementClient final : public Workload {
     if (!session_) session_.emplace(*api_, client::SessionOptions{.ttl = seconds(rng_.between(2, 6))});
     PlacementProgram::Surroundings surroundings{name_, *session_, recorded_, [this] { crash(); }, Rng(rng_.next())};
     if (!participates_) return void(program_ = std::make_unique<LoneController>(std::move(surroundings)));
-    if (recorded_.parameters.declares_data) mount_disk();
+    mount_disk();
     placement::ParticipantOptions options{
         .id = name_, .profile = profile_, .hand_over = milliseconds(rng_.chance(1, 4) ? 100 : 3000)};
     if (recorded_.parameters.controllers != PlacementParameters::Controllers::Alone)
