@@ -35,6 +35,9 @@ class Stop(Handle[Mode]):
         self._was_seen = self._inner.is_set() or self._is_inherited
         return self._was_seen
 
+    def __bool__(self) -> bool:
+        return self.is_set()
+
     @operation
     async def wait(self, timeout: Duration | None = None) -> bool:
         """Returns True as soon as it is set, and False after the timeout."""

@@ -6,6 +6,7 @@ import shutil
 
 import pytest
 
+import harness
 from clients.placements import holders, primaries
 from clusters.recommended import READY
 from waiting import eventually
@@ -174,12 +175,13 @@ def test_administrator_corrects_tasks_and_configurations_during_the_hold(make_re
     eventually(lambda: app.run("cat ran", code=None).split() == ["harmless"], 30)
 
 
-def test_strict_placement_waits_for_the_confirmation_of_restored_holders(make_recommended):
+@pytest.mark.parametrize("flags", [(), *harness.in_variants_run(("--strict",))], ids=["default", "strict"])
+def test_placement_waits_for_the_confirmation_of_restored_holders(make_recommended, flags):
     cluster = make_recommended(1, QUICK)
     operator, (member,) = cluster.operator, cluster.members
 
     def join(name):
-        command = f"witan placement join /db --id {name} --storage disk-{name} --keep-trying --ttl 2s -- true"
+        command = f"witan placement join /db --id {name} --storage disk-{name} --ttl 2s -- true"
         return operator.spawn(command, name)
 
     def status():
@@ -188,7 +190,7 @@ def test_strict_placement_waits_for_the_confirmation_of_restored_holders(make_re
     def live():
         return [one["id"] for one in status()["participants"] if one["live"]]
 
-    operator.witan("placement", "create", "/db", "--partitions", "2", "--strict")
+    operator.witan("placement", "create", "/db", "--partitions", "2", *flags)
     join("old")
     operator.witan("placement", "show", "/db", "--wait", "--ready")
     operator.witan("backup", member.folder / "backup.db")

@@ -104,7 +104,7 @@ def check_copies_fail_over_and_back(processes, is_restored):
     assert rows(f"{promoted} --promote")[0]["revision"] == FACTS["promoted"]
     if not is_restored:
         output(f"{copy} {source} --verify")
-    output(f"{copy} --promote")
+    output(f"{copy} --promote --no-wait")  # the checkpoint names no TTL, so the wait would take minutes
     assert output("get /copy/ --prefix --keys") == "/copy/kept\n", "a promotion deletes the copy of a leased key"
     output(f"{promoted} {source} --demote --overwrite")
     assert output("get /promoted/kept") == "x"

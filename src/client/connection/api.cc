@@ -397,7 +397,8 @@ void Api::log_in_again(Call call, Error error) {
 void Api::on_error(Call call, Error error) {
   const bool unavailable = error.code == Code::Unavailable;
   if (!unavailable && error.code != Code::Unknown) return call.done(std::unexpected(std::move(error)));
-  troubles_.on_outage(error);
+  // Reads succeed while writes are held, so they would end each series of an outage.
+  error_kind(error) == ErrorKind::WritesHeld ? troubles_.on_refusal(error) : troubles_.on_outage(error);
   // The connection exists, but the member has no leader or does not answer in time. If the member has executed other
   // requests meanwhile, the connection stays, because retries of all its calls would add load to a slow member.
   // It also stays for an answer that waits behind other data, because a new connection would begin that data again.

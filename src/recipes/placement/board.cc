@@ -170,8 +170,13 @@ bool Board::is_idle() const {
 
 // A partition without a record was new in the backup, but may have got data since then.
 bool Board::has_restored_holders(const Entry& entry) const {
-  if (restored_ == 0 || !definition_.is_strict() || definition_.extensions.compares_versions) return false;
-  return std::max(entry.holders_modified, definition_created_) <= restored_;
+  if (restored_ == 0 || definition_.extensions.compares_versions) return false;
+  if (std::max(entry.holders_modified, definition_created_) > restored_) return false;
+  if (definition_.is_strict()) return true;
+  if (entry.holders) return definition_.keeps_waiting_for(*entry.holders);
+  return std::ranges::any_of(participants_.members(), [](const auto& each) {
+    return each.second->profile() != nullptr && !each.second->profile()->storage.empty();
+  });
 }
 
 PartitionView Board::view_of(const Entry& entry) const {

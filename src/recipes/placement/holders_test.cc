@@ -155,6 +155,15 @@ TEST_F(HoldersTest, ModelWithoutABoundWaitsForDeclaredData) {
   EXPECT_EQ(record(), "1: a/");
 }
 
+TEST_F(HoldersTest, ModelThatCannotCopyRejectsAStorage) {
+  const Model model = Model::make({{"owner", 1}, {"offline"}}, {{"offline", "owner"}, {"owner", "offline"}}).value();
+  define({.partitions = 1, .model = model});
+  start("a", {.storage = "disk"});
+  run();
+  ASSERT_TRUE(at("a").end);
+  EXPECT_THAT(at("a").end->error().message, HasSubstr("name no storage"));
+}
+
 TEST_F(HoldersTest, StrictHolderThatBeginsToNameItsStorageKeepsItsData) {
   begin({.replicas = 2, .strictness = kStrict}, "ab");
   for (const char* id : {"a", "b"}) crash(id);

@@ -63,6 +63,13 @@ void Participant::on_definition(const Result<Definition>& definition) {
                                              "of its data: use run_with_data() with a storage, or --storage",
                                              keys_.name())});
   }
+  if (!options_.profile.storage.empty() && !definition->model.has_standby()) {
+    return abort(
+        {Code::Refused, fmt::format("the model of {} has no state in which a replica can copy data, so each move "
+                                    "would lose the data of this storage: use a model with such a state, or "
+                                    "name no storage",
+                                    keys_.name())});
+  }
   if (definition->extensions.compares_versions && !handlers_.read_version) {
     return abort({Code::Refused, fmt::format("the placement {} compares versions, so its participants must report "
                                              "them: set DataOptions::read_version, or --version-command",

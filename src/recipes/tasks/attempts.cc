@@ -174,6 +174,7 @@ void Attempts::finish(RunId id, Outcome outcome) {
   }
   switch (outcome.kind) {
     case Outcome::Kind::Done:
+      attempt.has_result = true;
       return commit(
           id, std::make_shared<const Write>(completion(context_.keys, attempt.claim, std::move(outcome.text), now)));
     case Outcome::Kind::Hopeless: return fail_with(id, failed(record, outcome.text, now));
@@ -237,6 +238,18 @@ void Attempts::end_with(RunId id, const Record& record) {
   commit(id, std::make_shared<const Write>(replacement(context_.keys, attempts_.at(id).claim, record)));
 }
 
+// An earlier copy of the write may have stored the result, so the report is not certain.
+void Attempts::report_dropped_result(RunId id) {
+  const auto found = attempts_.find(id);
+  if (found == attempts_.end() || !found->second.has_result) return;
+  const Claim& claim = found->second.claim;
+  if (context_.session.holds(claim.place.lease)) return;
+  context_.api.troubles().report(
+      {Code::Refused, fmt::format("the result of the task {} may be lost, because the cluster "
+                                  "has ended the worker's lease before it got the result",
+                                  claim.id)});
+}
+
 // A failed condition also ends the claim, because somebody else has changed the record or deleted the assignment.
 void Attempts::commit(RunId id, const std::shared_ptr<const Write>& write) {
   advance(id, Attempt::Phase::Ending);
@@ -244,6 +257,7 @@ void Attempts::commit(RunId id, const std::shared_ptr<const Write>& write) {
     full_quota_.reset();
     if (written) {
       context_.backoff.reset();
+      if (written->refused_by) report_dropped_result(id);
       return advance(id, Attempt::Phase::Ended);
     }
     if (is_full_quota(written.error())) {

@@ -105,6 +105,7 @@ class Attempts {
     bool interrupted = false;  // by interrupt()
     bool stuck = false;
     bool is_reported = false;  // as hanging
+    bool has_result = false;   // the handler has succeeded
     bool is_awaited = false;   // see await_return()
     // Lost: the handler runs, and was told of the loss of the lease.
     // Deferred: the attempt has failed with `error`, but the write waits: for a stop that may follow (finish()), or for
@@ -134,6 +135,7 @@ class Attempts {
   // Repeats the write until the claim has ended.
   // As end_with(), and reports the failure that the record names.
   void fail_with(RunId id, const Record& record);
+  void report_dropped_result(RunId id);
   void commit(RunId id, const std::shared_ptr<const Write>& write);
   // Moves the attempt to `phase`, and forgets an attempt that has ended and has no running handler.
   void advance(RunId id, Attempt::Phase phase);

@@ -25,8 +25,8 @@ constexpr std::string_view kConfirmHoldersHelp = R"(Examples:
       after a restore of the cluster, continues these partitions from the participants that have the newest data
   witan placement confirm-holders /placement/db --unchanged
       continues all other partitions with the holders of the backup, which must still have all writes
-A restore rolls the record of the holders back, but not the replicas' data. So the partitions of a strict placement that
-does not compare versions stay offline until this command has confirmed their holders.
+A restore rolls the record of the holders back, but not the replicas' data. So partitions whose participants name
+their storage stay offline until this command has confirmed their holders, unless the placement compares versions.
 )";
 
 // Returns the participant that each partition continues from. An empty id keeps the restored holders.
@@ -90,7 +90,7 @@ int run_confirm_holders(const Client& client, const ClientCommand& command, cons
 Subcommand placement_confirm_holders_command() {
   using enum Parameter::Kind;
   return {.name = "confirm-holders",
-          .summary = "After a restore, say who has the data of a strict placement.",
+          .summary = "After a restore, say who has the data of a placement.",
           .help = kConfirmHoldersHelp,
           .parameters = {{"NAME", Name, "the placement", {}, true},
                          {"--holder", Texts, "make this participant the only holder; may be repeated", "PARTITION=ID"},

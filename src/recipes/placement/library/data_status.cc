@@ -121,7 +121,8 @@ DataSummary summarize_data(const placement::Board& board) {
   for (placement::PartitionId partition = 0; partition < board.partitions().size(); ++partition) {
     const placement::Board::Entry& entry = board.partitions()[partition];
     // A partition without declared data waits only during the delay, which is no problem.
-    if (!definition.is_strict() && !(entry.holders && definition.keeps_waiting_for(*entry.holders))) continue;
+    const bool has_data = definition.is_strict() || (entry.holders && definition.keeps_waiting_for(*entry.holders));
+    if (!has_data && !board.has_restored_holders(entry)) continue;
     const placement::PartitionView view = board.view_of(entry);
     waiting.add(partition, waiting_text(board, partition, view));
     skipping.add(partition, skipped_text(board, view));

@@ -114,7 +114,8 @@ PlacementParameters draw_parameters(Rng& rng) {
   }
   draw_replicas(parameters, parameters.definition, rng);
   draw_extensions(parameters, rng.fork("extensions"));
-  parameters.declares_data = parameters.definition.is_strict() || rng.fork("storage").chance(1, 2);
+  parameters.declares_data = parameters.definition.is_strict() ||
+                             (parameters.definition.model.has_standby() && rng.fork("storage").chance(1, 2));
   return parameters;
 }
 
