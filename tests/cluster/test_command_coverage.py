@@ -16,7 +16,8 @@ import types, pytest, command_coverage
 @pytest.mark.parametrize("half", [0, 1])
 def test_only_put_fails(half):
     for name in command_coverage.missing(set())[half::2]:
-        command_coverage.note(["witan", *name.split()], types.SimpleNamespace(returncode=int(name == "put")))
+        code = command_coverage.SUCCESS.get(name, int(name == "put"))
+        command_coverage.note(["witan", *name.split()], types.SimpleNamespace(returncode=code))
 """
 
 

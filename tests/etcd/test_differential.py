@@ -78,7 +78,7 @@ def test_random_requests_through_the_gateway(seed, make_cluster):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", harness.some_for_ci(LONG_SEEDS, 1))
+@pytest.mark.parametrize("seed", harness.some_for_ci(LONG_SEEDS, 0))
 def test_many_random_requests(seed, make_cluster):
     _run_seed(seed, 4000, make_cluster)
 

@@ -6,6 +6,7 @@ import shutil
 
 import pytest
 
+import harness
 from waiting import eventually
 
 
@@ -34,7 +35,7 @@ def test_leader_whose_directory_is_replaced_gives_way_and_returns_with_its_own(m
     cluster.settles()
 
 
-@pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.long)])
+@pytest.mark.parametrize("size", [1, *harness.in_variants_run(3)])
 def test_data_is_saved_after_the_loss_of_all_directories(make_recommended, size):
     cluster = make_recommended(size, "--snapshot-entries 5")
     operator = cluster.operator

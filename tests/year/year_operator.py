@@ -15,6 +15,7 @@ CAUSES = {
     "Most members have lost their disks": r"see --recover",
     "Old members have returned after a recovery": r"has replaced the cluster",
     "A restore has brought back older credentials": r"authentication failed|ACL not found",
+    "A restore may have rolled a counter back": r"may have rolled the counter",
     "The source of a mirror was restored": r"--overwrite",
     "A replica has lost its disk while all holders were down": r"runs with another storage",
 }
@@ -75,6 +76,8 @@ def replace_older_credentials(site):
 def follow_up_restore(site):
     """The steps after a round with a restore or a recovery."""
     replace_older_credentials(site)
+    await_cause(site, "A restore may have rolled a counter back", later_logs(site.programs))
+    site.operator.retry(f"witan put /shop/counter {time.time_ns() // 1000}")
     assert site.mirror.process.wait(PATIENCE_S) == 1
     await_cause(site, "The source of a mirror was restored", lambda: site.mirror.log().splitlines()[-1])
     site.front.retry(f"{MIRROR} --overwrite --once")

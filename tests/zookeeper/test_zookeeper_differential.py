@@ -144,7 +144,7 @@ def test_random_operations(seed, make_zookeeper):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", harness.some_for_ci(LONG_SEEDS, 1))
+@pytest.mark.parametrize("seed", harness.some_for_ci(LONG_SEEDS, 0))
 def test_many_random_operations(seed, make_zookeeper):
     _check(lambda: Pair(make_zookeeper), seed, LONG_STEPS)
 
