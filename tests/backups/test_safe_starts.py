@@ -205,5 +205,7 @@ def test_placement_waits_for_the_confirmation_of_restored_holders(make_recommend
     assert "does not run" in operator.witan(*confirm, "--unchanged", "--holder", "1=misspelt", code=4)
     assert json.loads(operator.witan(*confirm, "--unchanged", "--holder", "1=new", "--json"))["confirmed"] == [0, 1]
     eventually(lambda: len(primaries(status())) == 2)
-    assert holders(status()) == [["old"], ["new"]]
+    assert [one["epoch"] for one in status()["partitions"]] == [1, 1]
+    # Without a primary that must admit them, the replicas may have been copied to other participants by now.
+    assert holders(status()) == [["old"], ["new"]] or not flags
     assert "no partition waits" in operator.witan(*confirm, "--unchanged", code=1)

@@ -140,7 +140,7 @@ def test_strict_partition_waits_until_its_loss_is_accepted(db):
     assert "lost writes may be on a (epoch 1, storage old)" in db("show").stdout
 
     # The partition moves away, and the old disk learns of its epoch when it gets a replica again.
-    line_with(db.join("b", script=admitting(db)), "warning: without --storage")
+    line_with(db.join("b", f"{flags} b", admitting(db)), "has joined")
     db("drain", "a")
     assert holders(db.complete("b")) == [["b"]]
     assert second.interrupt(LIMIT_S) == 0

@@ -162,6 +162,7 @@ def test_commands_need_only_the_prefix_of_their_name(callers, by_token):
     words = [harness.require_witan(), "watch", f"/{name}/a", "--from=1", login, "--endpoints", callers.server.endpoint]
     with harness.RunningProcess(words, env=access.clean_environment()) as watch:
         assert watch.line() == f"put\t/{name}/a\t1"
+        assert watch.line() == f"delete\t/{name}/a"
         callers.root.revoke(name)
         callers.root.put(f"/{name}/a".encode(), b"hidden")
         assert "permission denied" in watch.line(30)

@@ -76,7 +76,7 @@ def replace_older_credentials(site):
 def follow_up_restore(site):
     """The steps after a round with a restore or a recovery."""
     replace_older_credentials(site)
-    await_cause(site, "A restore may have rolled a counter back", later_logs(site.programs))
+    await_cause(site, "A restore may have rolled a counter back", lambda: "".join(one.log() for one in site.programs))
     site.operator.retry(f"witan put /shop/counter {time.time_ns() // 1000}")
     assert site.mirror.process.wait(PATIENCE_S) == 1
     await_cause(site, "The source of a mirror was restored", lambda: site.mirror.log().splitlines()[-1])
