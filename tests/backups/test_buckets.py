@@ -72,7 +72,8 @@ def names(store, prefix):
     return re.findall("<Key>(.*?)</Key>", store.call("GET", f"/backups?list-type=2&prefix={prefix}%2F"))
 
 
-@pytest.mark.parametrize("command", [*harness.in_variants_run(["backup"]), ["archive", "--once", "--interval", "200ms"]])
+@pytest.mark.parametrize("command", [*harness.in_variants_run(["backup"]),
+                                     ["archive", "--once", "--interval", "200ms"]])
 def test_restore_and_undo_bring_back_equal_data(store, make_recommended, command):
     cluster, url = make_recommended(), f"s3://backups/a b+&\u00e4%/{command[0]}"
     app, keeper = cluster.grant("app", "--write", "/big/"), cluster.grant("archiver", "--backup")

@@ -364,7 +364,7 @@ TEST_F(Services, HealthServesOnlyTheEmptyServiceName) {
 }
 
 TEST(Methods, FindsEveryMethodAndReportsUnknownPathsAsGrpcGo) {
-  EXPECT_EQ(methods().size(), 66u);
+  EXPECT_EQ(methods().size(), 67u);
   for (const Method& method : methods()) {
     EXPECT_EQ(find_method(method.path), &method);
     EXPECT_TRUE((method.unary != nullptr) != (method.open != nullptr)) << method.path;

@@ -23,8 +23,11 @@ const WorkerOptions kThreePlaces{.random = 99, .record = {.name = "w", .capacity
 
 TEST_F(TaskQueueTest, SparesReplaceStuckHandlersUpToTheirNumber) {
   std::vector<Error> troubles;
+  std::vector<Error> failures;
   TestWorker worker(loop_, etcd_, {.random = 99, .record = {.name = "w"}, .spares = 2}, nullptr);
-  worker.process.api.troubles().listen([&](const Error& error) { troubles.push_back(error); });
+  worker.process.api.troubles().listen([&](const Error& error) {
+    (error.kind == Error::Kind::Handler ? failures : troubles).push_back(error);
+  });
   for (const char* id : {"a", "b", "c", "d"}) submit({id, "", kOneShortAttempt});
   run(seconds(60));
   EXPECT_EQ(worker.started, (Ids{"a", "b", "c"}));
@@ -32,6 +35,8 @@ TEST_F(TaskQueueTest, SparesReplaceStuckHandlersUpToTheirNumber) {
   const WorkerRecord published = decode_worker(etcd_.find(key)->value).value();
   EXPECT_EQ(published.capacity, 0);
   EXPECT_EQ(published.stuck, 3);
+  ASSERT_EQ(failures.size(), 3U);
+  EXPECT_TRUE(failures[0].message.contains("attempt 1 of the task a has failed: the attempt timed out"));
   ASSERT_EQ(troubles.size(), 3U);
   EXPECT_TRUE(troubles[0].message.contains("the task a hangs"));
   worker.finish("a");

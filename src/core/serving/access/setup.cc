@@ -13,6 +13,8 @@ AccessSetup::AccessSetup(env::Loop& loop, node::Client& client, const AccessOpti
       retry_(loop) {
   client_.listen(*this);
   client_.wake_for({});
+  // A leader may be known already, and then no event would follow.
+  if (wishes_.root_password) retry_.start(Duration::zero(), [this] { run(); });
 }
 
 void AccessSetup::stop(Task done) {
