@@ -309,6 +309,7 @@ void Attempts::advance(RunId id, Attempt::Phase phase) {
 // Test: TaskQueueTest.ResultOfAnOutageIsStoredAfterwards
 void Attempts::lose_all() {
   std::vector<RunId> claims;
+  claims.reserve(by_key_.size());
   for (const auto& [key, id] : by_key_) claims.push_back(id);
   for (const RunId id : claims) {
     const Attempt& attempt = attempts_.at(id);

@@ -19,7 +19,7 @@ constexpr Duration kLeastAnswerTime = seconds(3);
 }  // namespace
 
 Recovery::Recovery(Parts parts, Survivor survivor, Function<void(Result<>)> done)
-    : parts_(std::move(parts)), survivor_(std::move(survivor)), done_(std::move(done)),
+    : parts_(parts), survivor_(std::move(survivor)), done_(std::move(done)),
       finder_{.own = {},
               .seeds = parts_.options.seeds,
               .names = parts_.environment.names,

@@ -51,6 +51,7 @@ struct ShownAttempt {
 std::vector<ShownAttempt> attempts_of_task(const tasks::Record& record) {
   const auto text_of = [](WallTime time) { return time.ms == 0 ? "" : wire::time_text(time); };
   std::vector<ShownAttempt> attempts;
+  attempts.reserve(record.failures.size() + 1);
   for (const tasks::FailedAttempt& one : record.failures) {
     attempts.push_back({0, one.worker_name, text_of(one.started), text_of(one.ended), one.error});
   }
