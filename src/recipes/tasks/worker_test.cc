@@ -25,9 +25,8 @@ TEST_F(TaskQueueTest, SparesReplaceStuckHandlersUpToTheirNumber) {
   std::vector<Error> troubles;
   std::vector<Error> failures;
   TestWorker worker(loop_, etcd_, {.random = 99, .record = {.name = "w"}, .spares = 2}, nullptr);
-  worker.process.api.troubles().listen([&](const Error& error) {
-    (error.kind == Error::Kind::Handler ? failures : troubles).push_back(error);
-  });
+  worker.process.api.troubles().listen(
+      [&](const Error& error) { (error.kind == Error::Kind::Handler ? failures : troubles).push_back(error); });
   for (const char* id : {"a", "b", "c", "d"}) submit({id, "", kOneShortAttempt});
   run(seconds(60));
   EXPECT_EQ(worker.started, (Ids{"a", "b", "c"}));
