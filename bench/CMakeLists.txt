@@ -32,5 +32,6 @@ add_custom_command(
   DEPENDS "${messages}/messaging.proto")
 add_executable(grpc_echo EXCLUDE_FROM_ALL grpc_echo.cc messaging.pb.cc messaging.grpc.pb.cc)
 target_compile_definitions(grpc_echo PRIVATE NDEBUG)
+target_compile_options(grpc_echo PRIVATE -Wno-cpp) # Debian's Abseil includes <ciso646>, which has a #warning
 target_include_directories(grpc_echo SYSTEM PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
 target_link_libraries(grpc_echo PRIVATE grpc++ grpc gpr protobuf::libprotobuf absl::synchronization)
