@@ -34,7 +34,11 @@ TEST(PlacementWorlds, ADeposedControllerWritesNothing) {
 TEST(PlacementWorlds, AMoveAddsAReplicaBeforeItDropsOne) { run_worlds({3, 12}, "placement: transitions, dropped"); }
 
 TEST(PlacementWorlds, AStrictPlacementKeepsAllAcknowledgedWrites) {
-  run_worlds({5, 7, 13, 17}, "placement: writes acknowledged");
+  run_worlds({5, 7, 13, 116}, "placement: writes acknowledged");
+}
+
+TEST(PlacementWorlds, ADefaultPlacementWaitsForDeclaredData) {
+  run_worlds({6, 18, 25}, "placement: transitions, lost");
 }
 
 TEST(PlacementWorlds, ADiskFromAnOlderCopyCostsNoAcknowledgedWrite) {
