@@ -36,7 +36,8 @@ def roll(site, rng, before_each=lambda member: None):
 
 
 def upgrade(site, rng):
-    roll(site, rng, lambda member: member.variables.update(PATH=site.operator.variables["PATH"]))
+    roll(site, rng, lambda member: member.variables.update(PATH=site.upgraded_path))
+    site.operator.variables["PATH"] = site.upgraded_path
     eventually(lambda: f"\nwitan_feature_level {releases.NEWEST_LEVEL}\n" in site.operator.metrics().text, pause_s=1)
 
 
