@@ -140,6 +140,8 @@ class Client:
         self.attempts[name] += 1
         self.process.send(name + "\n")
         answer = self.process.line(LIMIT_S)
+        while answer.startswith("witan: "):  # the library's log, on standard error
+            answer = self.process.line(LIMIT_S)
         parts = re.fullmatch(rf"{name}: (\d+) at (\S+)", answer)
         if not parts:
             self.failures.append(answer)
