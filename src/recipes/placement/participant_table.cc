@@ -29,8 +29,6 @@ MemberRef ParticipantTable::find(std::string_view id) const {
   return found == members_.end() ? nullptr : found->second;
 }
 
-// An *heir* is a participant that was restarted on the same disk under a new id. The heir must be the only other user
-// of the storage, because the location of the data is ambiguous otherwise.
 bool ParticipantTable::all_report_versions() const {
   bool is_any_live = false;
   for (const auto& [id, member] : members_) {
@@ -41,6 +39,8 @@ bool ParticipantTable::all_report_versions() const {
   return is_any_live;
 }
 
+// An *heir* is a participant that was restarted on the same disk under a new id. The heir must be the only other user
+// of the storage, because the location of the data is ambiguous otherwise.
 MemberRef ParticipantTable::heir_of(const Holder& entry) const {
   const auto users = storages_.find(entry.storage);
   if (users == storages_.end()) return nullptr;

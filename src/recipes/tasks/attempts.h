@@ -132,10 +132,11 @@ class Attempts {
   void end_deferred(RunId id);
   // Ends the claim, and leaves the task with `record`.
   void end_with(RunId id, const Record& record);
-  // Repeats the write until the claim has ended.
   // As end_with(), and reports the failure that the record names.
   void fail_with(RunId id, const Record& record);
+  // Reports a result whose write has failed its condition after the loss of the lease.
   void report_dropped_result(RunId id);
+  // Repeats the write until the claim has ended.
   void commit(RunId id, const std::shared_ptr<const Write>& write);
   // Moves the attempt to `phase`, and forgets an attempt that has ended and has no running handler.
   void advance(RunId id, Attempt::Phase phase);
