@@ -18,6 +18,7 @@ from accept_record import Record, Result
 from project import ROOT, Failed, say
 
 RELEASES = json.loads((ROOT / "tests/released/levels.json").read_text())
+PREVIOUS_RELEASE = max(RELEASES, key=RELEASES.get)
 RECORD = ROOT / "build" / "accept.json"
 COMMIT_DIGITS = 8
 
@@ -49,12 +50,11 @@ ACCESS_THREADS = "7"  # the default on eight cores
 
 YEARS = 10
 YEARS_AT_ONCE = project.JOBS  # a year keeps more than half a core busy, and must resume within a fixed time
-RELEASE_BEFORE_YEAR = max(RELEASES, key=RELEASES.get)
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("part", nargs="?", choices=PARTS, help="run only this part")
-    parser.add_argument("name", nargs="?", help="run only tests whose name contains this text, such as a release; "
+    parser.add_argument("name", nargs="?", help="run only tests whose name contains this text; "
                                                 "for year: the seeds, such as 7,12")
     parser.add_argument("--resume", action="store_true", help="leave out the parts that have passed on the same files")
 
@@ -68,9 +68,7 @@ def build_release(commit: str) -> None:
             source.mkdir(parents=True, exist_ok=True)
             archive = subprocess.check_output(["git", "-c", "safe.directory=*", "archive", commit], cwd=ROOT)
             subprocess.run(["tar", "-x"], input=archive, cwd=source, check=True)
-            needs_debian_tools = RELEASES[commit] < 13  # before 0.6.0
-            tools = os.environ | ({"PATH": f"/usr/bin:{os.environ['PATH']}"} if needs_debian_tools else {})
-            subprocess.check_output(["cmake", "--preset", "release", "-DWITAN_TESTS=OFF"], cwd=source, env=tools)
+            subprocess.check_output(["cmake", "--preset", "release", "-DWITAN_TESTS=OFF"], cwd=source)
         subprocess.run(["ninja", "-C", "build/release", "-j", project.JOBS, "witan"], cwd=source, check=True)
     except subprocess.CalledProcessError as error:
         raise Failed(f"the release {commit} was not built; the clone must have its whole history: {error}") from error
@@ -95,7 +93,7 @@ def run_delivery_tests(part: str, name: str | None, tally: suites.Tally) -> None
 def run_years(seeds: str | None, tally: suites.Tally) -> None:
     seeds = seeds or ",".join(map(str, random.sample(range(1_000_000), YEARS)))
     say(f"years with the seeds {seeds}")
-    build_release(RELEASE_BEFORE_YEAR)
+    build_release(PREVIOUS_RELEASE)
     flags = f"--capture=no --numprocesses={YEARS_AT_ONCE}"
     variables = python_package.install() | {"WITAN_YEAR_SEEDS": seeds, "PYTEST_ADDOPTS": flags}
     suites.run_pytest("tests", tally, marked="year", variables=variables)
@@ -122,8 +120,7 @@ def run_part(part: str, name: str | None, tally: suites.Tally) -> None:
         run_years(name, tally)
     else:
         if part == "upgrade":
-            for commit in [name] if name and name in RELEASES else RELEASES:
-                build_release(commit)
+            build_release(PREVIOUS_RELEASE)
         suites.run_pytest("tests", tally, name=name, marked=MARKS[part], at_once=3 if part == "variants" else 1)
 
 

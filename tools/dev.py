@@ -38,7 +38,7 @@ examples:
   ./dev accept --resume           all long checks that have not passed on these files yet
   ./dev accept code               the rest of --all: the analyser, g++, ThreadSanitizer, more worlds, deliberate bugs
   ./dev accept variants           further seeds and variants of the tests of CI, such as all recipes on etcd
-  ./dev accept upgrade            build the releases, then upgrade and roll back their clusters under load
+  ./dev accept upgrade            build the previous release, then upgrade and roll back its clusters under load
   ./dev accept agent              Patroni behind client agents while members are killed; more seeds against Consul
   ./dev accept moving             logins through a real KDC, and a job of Nomad with its workload identity
   ./dev accept programs kafka     one of the foreign programs through failovers, new addresses and a new CA

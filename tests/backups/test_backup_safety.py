@@ -136,11 +136,11 @@ def test_snapshot_of_another_etcd_is_kept(make_cluster, tmp_path):
 @pytest.mark.accept
 @pytest.mark.released
 def test_release_reads_a_backup_that_names_its_cluster(make_cluster, tmp_path):
-    (server,) = make_cluster(1, env={"WITAN_MAX_FEATURE_LEVEL": "11"})
+    (server,) = make_cluster(1, env={"WITAN_MAX_FEATURE_LEVEL": str(releases.LEVELS[releases.PREVIOUS])})
     put_keys(server, 3)
     backup(tmp_path / "b.db", "--endpoints", server.endpoint)
-    read = subprocess.check_output([releases.program("2863532"), "restore", tmp_path / "b.db", "--dry-run"], text=True)
-    assert "3 keys" in read
+    command = [releases.program(releases.PREVIOUS), "restore", tmp_path / "b.db", "--dry-run"]
+    assert "3 keys" in subprocess.check_output(command, text=True)
 
 
 @pytest.mark.parametrize("size", [1, 3])

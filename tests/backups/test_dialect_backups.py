@@ -61,7 +61,7 @@ def test_an_earlier_feature_level_keeps_the_format_of_its_release(tmp_path):
 def test_a_released_backup_command_saves_a_member_named_etcd(tmp_path):
     with harness.Cluster("etcd", 1, tmp_path, server_class=WitanAsEtcd) as cluster:
         witan("put", "k", "v", endpoints=cluster.endpoints)
-        command = [releases.program("d5b3b0e"), "backup", tmp_path / "b.db", "--endpoints", cluster.endpoints]
+        command = [releases.program(releases.PREVIOUS), "backup", tmp_path / "b.db", "--endpoints", cluster.endpoints]
         subprocess.run(command, check=True, timeout=60)
     assert json.loads(witan("restore", tmp_path / "b.db", "--json", "--data-dir", tmp_path / "new"))["keys"] == 1
 

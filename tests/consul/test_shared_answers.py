@@ -17,7 +17,6 @@ from earlier import releases
 from waiting import eventually
 
 INSTANCES = 120
-RELEASES = ("2863532", "b60b2c2", "d02d009")
 RULES = 'service_prefix "" {{ policy = "read" }}\nnode_prefix "{}" {{ policy = "read" }}'
 
 
@@ -147,13 +146,12 @@ def test_callers_of_one_agent_see_only_what_their_tokens_allow(shop):
     check_callers_of_one_agent(shop)
 
 
-@pytest.mark.parametrize("release", releases.in_upgrade_run(*RELEASES))
+@pytest.mark.parametrize("release", releases.in_upgrade_run(releases.PREVIOUS))
 @pytest.mark.parametrize("released", ["agent", "member"])
 def test_large_answers_pass_between_releases(tmp_path, release, released):
     with machines.network_in(tmp_path) as network:
         cluster = Recommended(network, start=False)
         if released == "member":
-            variables = cluster.members[0].variables
-            variables["PATH"] = f"{os.path.dirname(releases.program(release))}:{variables['PATH']}"
+            cluster.use_release(releases.program(release))
         cluster.start()
         check_callers_of_one_agent(Shop(cluster), releases.program(release) if released == "agent" else "witan")

@@ -18,7 +18,7 @@ CHECKS = (*TTL_CHECKS, "port", "script")
 
 
 class Server(consul_agents.Agent):
-    """Has flags that all releases know. `program` is the path of `witan`."""
+    """`program` is the path of `witan`."""
 
     host = "127.0.0.1"
     seeds = ()
@@ -69,7 +69,7 @@ def holders(server):
 def servers(request, tmp_path):
     hosts = ["127.0.0.1"] * 3 if request.param == "one address" else ["127.0.0.2", "127.0.0.3", "127.0.0.4"]
     with contextlib.ExitStack() as stack:
-        # Servers of 2e35ca0 with one address share their checks, and a check with a new target starts as critical.
+        # A check with a new target starts as critical.
         services = {host: stack.enter_context(socket.create_server((host, 0), backlog=4096)) for host in set(hosts)}
         made = []
         for i, host in enumerate(hosts):
@@ -82,7 +82,7 @@ def servers(request, tmp_path):
         yield made
 
 
-@pytest.mark.parametrize("release", [name for name in releases.LEVELS if releases.has_consul(name)])
+@pytest.mark.parametrize("release", [releases.PREVIOUS])
 def test_upgrade_and_rollback_keep_the_locks_of_consul_servers(servers, release):
     old, new = releases.program(release), harness.require_witan()
     for server in servers:

@@ -122,7 +122,7 @@ def test_cluster_of_both_architectures_has_equal_digests_and_reads_each_others_d
             member.command = commands[number - turn]
         cluster.start()
         if turn == 0:
-            with mixed_load.running(cluster.servers, consul=True):
+            with mixed_load.running(cluster.servers):
                 pass
         for member in cluster.servers:
             write_high_bytes(member, chance)

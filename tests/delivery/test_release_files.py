@@ -86,7 +86,7 @@ def store(tmp_path_factory):
 
 
 def test_three_members_serve_all_apis_through_a_restart(root, tmp_path):
-    with consul_server.cluster(3, tmp_path) as cluster, mixed_load.running(cluster.servers, consul=True):
+    with consul_server.cluster(3, tmp_path) as cluster, mixed_load.running(cluster.servers):
         cluster[0].kill()
         cluster[0].start().wait_ready()
 

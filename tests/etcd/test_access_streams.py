@@ -92,7 +92,7 @@ def test_auth_enable_makes_clients_resume_their_watches(make_consul):
 
 @pytest.mark.accept
 @pytest.mark.released
-@pytest.mark.parametrize("release", ["d5b3b0e"])
+@pytest.mark.parametrize("release", [releases.PREVIOUS])
 def test_released_command_keeps_its_watch(make_consul, release):
     server = make_consul(1, *SHORT_TOKENS)[0]
     argv = [releases.program(release), "watch", "k", "--endpoints", server.endpoint,

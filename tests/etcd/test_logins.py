@@ -134,7 +134,7 @@ def test_logins_do_not_pass_between_a_cluster_and_its_restored_copy(tmp_path, ki
 def test_logins_survive_a_rolling_upgrade(tmp_path):
     with releases.members(3, tmp_path, "--bcrypt-cost=4") as cluster:
         for member in cluster.servers:
-            member.run("d5b3b0e")
+            member.run(releases.PREVIOUS)
         for member in cluster.servers:
             member.wait_ready()
         with access.Callers(cluster[0]) as callers:

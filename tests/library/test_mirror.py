@@ -671,18 +671,17 @@ def test_overwrite_that_cannot_fit_deletes_nothing(make_cluster, tmp_path, kind)
         assert pair.is_equal()
 
 
-@pytest.mark.parametrize("release", releases.in_upgrade_run("d5b3b0e", "2863532"))
+@pytest.mark.parametrize("release", releases.in_upgrade_run(releases.PREVIOUS))
 def test_released_mirror_closes_no_loop_and_leaves_a_promoted_copy_alone(pair, release):
     running = pair.start("running", releases.program(release), *pair.words).says("following")
     back = ("mirror", "/a/", "--endpoints", pair.servers[1].endpoint, "--to", pair.servers[0].endpoint)
     assert "close a loop" in run(*back, code=1)
-    assert "unmarked" in run(*pair.words, "--promote", code=3)
+    run(*pair.words, "--promote", "--no-wait")
     pair.copy.put(b"/a/x", b"new")
     pair.source.put(b"/a/x", b"old")
-    running.says("/promoted")
-    pair.start("restarted", releases.program(release), *pair.words, "--overwrite").says("/promoted").stop()
-    if release != "d5b3b0e":
-        assert pair.start("repair", releases.program(release), *pair.words, "--verify", "--repair").wait_exit() == 1
+    running.says("promoted")
+    for flags in (["--overwrite", "--once"], ["--verify", "--repair"]):
+        assert pair.start(flags[0], releases.program(release), *pair.words, *flags).wait_exit() == 1
     assert pair.copy.value(b"/a/x") == b"new"
     run(*pair.words, "--demote", "--overwrite")
     pair.source.put(b"/a/later")
@@ -691,18 +690,12 @@ def test_released_mirror_closes_no_loop_and_leaves_a_promoted_copy_alone(pair, r
 
 @pytest.mark.accept
 @pytest.mark.released
-def test_incomplete_copy_of_a_released_mirror_is_repaired_and_both_programs_continue(fast_etcd_pair):
-    pair = fast_etcd_pair
-    released = pair.start("released", releases.program("d5b3b0e"), *pair.words).says("following")
-    eventually(lambda: json.loads(pair.copy.value(CHECKPOINT))["revision"] > 0)
-    released.stop()
-    write_revisions(pair.source, 90_000)
-    released.start().says("continuing")
-    assert pair.verify(code=3)["missing"] > 0
-    pair.verify("--repair")
+def test_released_mirror_and_this_one_continue_each_others_copy(pair):
+    run(*pair.words, "--once")
+    released = pair.start("released", releases.program(releases.PREVIOUS), *pair.words).says("continuing")
     pair.source.put(b"/a/by the release")
     eventually(lambda: pair.copy.value(b"/a/by the release") is not None)
     released.stop()
     pair.source.put(b"/a/by this program")
     assert "comparing" not in run(*pair.words, "--once")
-    assert pair.verify()["keys"] == 90_002
+    assert pair.is_equal()

@@ -1,11 +1,11 @@
-"""Participants and controllers of a release that knows no holders, beside those of this program."""
+"""Participants and controllers of the previous release, beside those of this program."""
 
 import pytest
 
 from clients.placements import LIMIT_S, Placement, check_hand_overs, epochs, holders, line_with, primaries, replicas
 from earlier import releases
 
-pytestmark = [pytest.mark.accept, pytest.mark.released, pytest.mark.parametrize("release", ["d5b3b0e"])]
+pytestmark = [pytest.mark.accept, pytest.mark.released, pytest.mark.parametrize("release", [releases.PREVIOUS])]
 
 
 @pytest.fixture(params=["subject", "reference"])
@@ -26,11 +26,12 @@ def holders_are_the_replicas(status):
     return status["settled"] and holders(status) == placed
 
 
-def test_released_participants_and_controllers_work_beside_new_ones(old, new):
-    old("create", "--partitions 8 --replicas 2 --delay 1h")
-    new("ensure", "--partitions 8")
+@pytest.mark.parametrize("strict", ["", "--strict"])
+def test_released_participants_and_controllers_work_beside_new_ones(old, new, strict):
+    old("create", f"--partitions 8 --replicas 2 --delay 1h {strict}")
+    new("ensure", f"--partitions 8 {strict}")
     for name, version in zip("abcd", (old, old, new, new), strict=True):
-        line_with(version.join(name, "--no-controller"), "has joined")
+        line_with(version.join(name, f"--no-controller --storage disk-{name}"), "has joined")
 
     # Each version rules twice, and moves the replicas of both versions on the commands of the other one.
     for ruler, operator in ((old, new), (new, old)) * 2:
@@ -45,41 +46,3 @@ def test_released_participants_and_controllers_work_beside_new_ones(old, new):
         ruler.complete("abcd")
         assert controller.interrupt(LIMIT_S) == 0
     check_hand_overs(new.steps(), 2)
-
-
-def test_holders_from_before_a_released_controller_are_not_trusted(old, new):
-    new("create", "--partitions 1 --delay 1h")
-    flags = "--no-controller --hand-over 0s"
-    controller = new.start("controller")
-    new.join("a", flags)
-    assert holders(new.complete("a")) == [["a"]]
-    assert controller.interrupt(LIMIT_S) == 0
-
-    # The released controller moves the data to b, and leaves a as the recorded holder.
-    controller = old.start("controller")
-    b = new.join("b", flags)
-    old("drain", "a")
-    old.complete("b")
-    assert (controller.interrupt(LIMIT_S), b.interrupt(LIMIT_S)) == (0, 0)
-    new("enable", "a")
-    new("set", "--prefer 0=a")
-    line_with(new.join("b", flags), "has joined")
-
-    before = len(new.steps())
-    new.start("controller")
-    assert epochs(new.complete("a")) == [1]
-    assert new.steps()[before][:4] == ("b", 0, "offline", "replica")
-
-
-def test_released_program_cannot_rule_join_or_change_a_strict_placement(old, new):
-    new("create", "--partitions 2 --strict")
-    line_with(new.join("a", "--no-controller --storage disk"), "has joined")
-    before = new.entries()
-    for process in (old.start("controller"), old.join("b")):
-        line_with(process, "format")
-        assert process.wait(LIMIT_S) == 1
-    for words in ("create --partitions 2", "set --delay 1s", "set --accept-loss", "drain a", "reset a"):
-        old(*words.split(" ", 1), code=1)
-    assert new.entries() == before and new.steps() == []
-    new.start("controller")
-    assert holders(new.complete("a")) == [["a"], ["a"]]

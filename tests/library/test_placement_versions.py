@@ -73,7 +73,7 @@ def test_skipped_holder_with_newer_data_stops_the_partition_until_an_operator_ch
 
 @pytest.mark.parametrize(("recipe_host", "release", "choice"), [
     ("shop", None, "--keep"), ("shop", None, "--accept-data-loss"),
-    pytest.param("subject", "2863532", "--keep", marks=[pytest.mark.accept, pytest.mark.released]),
+    pytest.param("subject", releases.PREVIOUS, "--keep", marks=[pytest.mark.accept, pytest.mark.released]),
 ], indirect=["recipe_host"])
 def test_removed_replica_stops_a_primary_whose_disk_went_back(db, release, choice):
     """With a release, only the controller and the status come from this program."""
@@ -122,30 +122,3 @@ def test_participant_without_versions_and_the_comparison_exclude_each_other(db):
     db("set", "--delay 1m")
     line_with(db.join("a"), "--storage")
     line_with(db.join("a", "--storage a"), "--version-command")
-
-
-@pytest.mark.accept
-@pytest.mark.released
-@pytest.mark.parametrize("recipe_host", ["subject", "reference"], indirect=True)
-@pytest.mark.parametrize("release", ["edab25c"])
-@pytest.mark.parametrize(("command", "on", "off"), [("versions", "--compare on", "--compare off"),
-                                                    ("weights", "--dimension cpu=1/9", "--off")])
-def test_released_controller_rules_only_without_versions_and_weights(db, release, command, on, off):
-    with Placement(db.host, db.name, db.directory, releases.program(release)) as old:
-        old("create", "--partitions 1 --replicas 2 --strict")
-        controller = old.start("controller")
-        join(db, "a", "0:0")
-        old.until(primaries)
-        db.refuses(command, on, "upgrade it, or stop it")
-        assert controller.interrupt(LIMIT_S) == 0
-        db(command, on)
-        for process in (old.start("controller"), old.join("b")):
-            line_with(process, "format 3")
-            assert process.wait(LIMIT_S) == 1
-        controller = db.start("controller")
-        db.until(lambda status: status["controller"] and status["settled"])
-        db(command, off)
-        assert controller.interrupt(LIMIT_S) == 0
-        old.start("controller")
-        join(db, "b", "0:0")
-        assert epochs(old.complete("ab")) == [1]

@@ -1,4 +1,4 @@
-"""Workers, leaders and producers of release d5b3b0e share a queue with those of this program."""
+"""Workers, leaders and producers of the previous release share a queue with those of this program."""
 
 import contextlib
 import json
@@ -12,7 +12,7 @@ from waiting import eventually
 pytestmark = [pytest.mark.accept, pytest.mark.released]
 
 
-@pytest.fixture(params=["d5b3b0e"])
+@pytest.fixture(params=[releases.PREVIOUS])
 def queues(request, make_cluster):
     """The same queue through both programs."""
     endpoints = make_cluster(1, kind="witan").endpoints
@@ -59,11 +59,11 @@ def test_released_leader_serves_a_worker_that_is_killed_during_its_stop(queues, 
     assert not any(b"/assigned/" in key for key in old.keys())
 
 
-def test_released_leader_reads_new_spellings_and_leaves_schedules_with_options_alone(queues):
+def test_released_leader_runs_the_schedules_of_this_program(queues):
     old, new = queues["old"], queues["new"]
-    leader = old.join("old", "cat")
+    old.join("old", "cat")
     new.join("new", "cat")
-    assert b"does not tick" in new("schedule", "zoned", "--cron", "@daily", "--time-zone", "Asia/Kathmandu").stderr
+    new("schedule", "zoned", "--cron", "@daily", "--time-zone", "Asia/Kathmandu")
     new("schedule", "skipping", "--cron", "@daily", "--overlap", "skip")
     new("schedule", "spelt", "--cron", "*/60 */24 * * monday-sunday")
     for name in ("zoned", "skipping", "spelt"):
@@ -72,13 +72,11 @@ def test_released_leader_reads_new_spellings_and_leaves_schedules_with_options_a
     def ticks():
         return {name.partition("@")[0]: name[-9:] for name in new.tasks()}
 
-    assert eventually(ticks, LIMIT_S) == {"spelt": "00:00:00Z"}
-    assert leader.interrupt() == 0
     eventually(lambda: ticks() == {"spelt": "00:00:00Z", "skipping": "00:00:00Z", "zoned": "18:15:00Z"}, LIMIT_S)
     assert new("schedule").stderr == b""
 
 
-@pytest.mark.parametrize("release", ["d5b3b0e"])
+@pytest.mark.parametrize("release", [releases.PREVIOUS])
 def test_new_worker_runs_on_a_released_server(release, tmp_path):
     with releases.members(1, tmp_path) as cluster, contextlib.closing(Queue(cluster.endpoints, "/q")) as queue:
         cluster[0].run(release).wait_ready()

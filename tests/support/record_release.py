@@ -9,23 +9,17 @@ The release must be in levels.json, and built by `./dev accept upgrade`. Without
     log       random commands and their state
     seeds     the digests of further random logs and of their states
     library   the forms of the keys of the library's recipes
-
-The further kind `alarm` is a directory that does not show its release, and `policy` has a policy that repeats a rule.
 """
 
-import contextlib
 import json
 import pathlib
 import sys
 import tempfile
 
-import client
 import library_package
-import zk_client as zk
 from clusters import sites
 from earlier import released_state as state
 from earlier import random_commands, released_library, releases, replay
-from scenes import access
 from waiting import eventually
 
 SEEDS = range(1, 26)
@@ -34,12 +28,11 @@ SEEDS = range(1, 26)
 def fill(member, part, facts):
     state.fill_keys(member, part)
     facts["sessions"][part] = state.fill_znodes(member, part)
-    if facts["consul"]:
-        state.fill_registry(member, part)
+    state.fill_registry(member, part)
 
 
 def record_data(release, directory):
-    facts = {"consul": releases.has_consul(release), "compacted": 6, "sessions": {}}
+    facts = {"consul": True, "compacted": 6, "sessions": {}}
     with releases.members(1, directory, *state.FLAGS) as (member,):
         for part, flags in (("snap", ["--snapshot-entries=5"]), ("log", [])):
             member.run(release, *flags).wait_ready()
@@ -69,7 +62,7 @@ def end_large_lease(member):
 
 def record_cluster(release, directory):
     """n1 has only a log, and n2 also has a snapshot. n3 stops half way, so it lacks the second half of the data."""
-    facts = {"consul": releases.has_consul(release), "sessions": {}}
+    facts = {"consul": True, "sessions": {}}
     with sites.alone(), releases.members(3, directory, *state.FLAGS, kind=releases.FixedMember) as cluster:
         first, second, behind = cluster
         for member in cluster:
@@ -128,34 +121,9 @@ def record_installed_library(release, directory, prefix):
     (releases.FILES / f"{release}-library.json").write_text(json.dumps(found, indent=0) + "\n")
 
 
-def record_alarm(release, directory):
-    """The oldest release founds the cluster. Then a ZooKeeper client connects to `release` during NOSPACE."""
-    with releases.members(1, directory, *state.FLAGS, "--memory-quota=1GiB") as (member,):
-        member.run("a93e439").wait_ready()
-        member.run(release).wait_ready()
-        with client.Client(member.endpoint) as etcd:
-            etcd.call("Alarm", action="ACTIVATE", alarm="NOSPACE", memberID=1)
-            with contextlib.suppress(zk.Closed):
-                zk.connect(member.zookeeper_listen, timeout_ms=state.DAY_MS).close()
-            etcd.call("Alarm", action="DEACTIVATE", alarm="NOSPACE", memberID=1)
-        member.stop()
-        releases.pack(f"{release}-alarm", member.directory, "data")
-
-
-def record_policy(release, directory):
-    """The release let the stronger of two rules win, so the token may write ACLs."""
-    with releases.members(1, directory, "--bcrypt-cost=4") as (member,):
-        with access.Callers(member.run(release).wait_ready()) as callers:
-            holder = callers.consul_token("twice", 'acl = "write"\nacl = "read"')
-            assert holder.consul("PUT", "acl/token", {}).status == 200
-        member.stop()
-        (member.directory / "token").write_text(holder.token)
-        releases.pack(f"{release}-policy", member.directory, "data", "token")
-
-
 if __name__ == "__main__":
     recorders = {"data": record_data, "cluster": record_cluster, "log": record_log, "seeds": record_seeds,
-                 "library": record_library, "alarm": record_alarm, "policy": record_policy}
+                 "library": record_library}
     for kind in sys.argv[2:] or ["data", "cluster", "log", "seeds", "library"]:
         with tempfile.TemporaryDirectory() as temporary:
             recorders[kind](sys.argv[1], pathlib.Path(temporary))

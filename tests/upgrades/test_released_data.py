@@ -137,16 +137,6 @@ def test_logs_of_recorded_seeds_give_the_released_state(tmp_path, release, seeds
         assert found["state"] == recorded["state"], f"seed {seed}: new behaviour of apply needs a new feature level"
 
 
-@each_release
-@pytest.mark.accept
-@pytest.mark.released
-def test_fresh_logs_give_the_released_state(tmp_path, release):
-    for seed in range(1, 26):
-        commands = random_commands.Commands(seed, releases.LEVELS[release]).encoded()
-        equal = replay.state_after(commands, tmp_path, None) == replay.state_after(commands, tmp_path, release)
-        assert equal, f"seed {seed}"
-
-
 @pytest.mark.parametrize(("name", "znodes", "revision"), [("big", 1200, 37), ("full", 50, 71)])
 def test_writes_after_a_large_session_or_a_refused_session_are_kept(member, name, znodes, revision):
     releases.unpack(f"a93e439-{name}", member.directory)

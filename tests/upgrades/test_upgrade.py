@@ -1,4 +1,4 @@
-"""Clusters in which released programs and this program run together (core C5). `./dev accept upgrade` runs them."""
+"""Clusters in which the previous release and this program run together (core C5). `./dev accept upgrade` runs them."""
 
 import contextlib
 
@@ -15,8 +15,7 @@ from earlier import releases
 from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.released]
-each_release = pytest.mark.parametrize("release", releases.LEVELS)
-WITHOUT_MARKS = ("a93e439", "2e35ca0")  # these releases state neither their level nor their version
+previous_release = pytest.mark.parametrize("release", [releases.PREVIOUS])
 
 
 @contextlib.contextmanager
@@ -64,12 +63,12 @@ def check_equal(cluster):
         assert [(kv.lease, kv.mod_revision) for kv in call(member, "Range", key=b"probe").kvs] == [(lease, revision)]
 
 
-@each_release
+@previous_release
 def test_rolling_upgrade_and_rollback_under_load(tmp_path, release):
     level = releases.LEVELS[release]
     with (
         released_cluster(release, tmp_path, "--snapshot-entries=2000") as cluster,
-        mixed_load.running(cluster.servers, releases.has_consul(release)) as progress,
+        mixed_load.running(cluster.servers) as progress,
     ):
         for program, flags in ((None, ["--max-feature-level", level]), (release, []), (None, [])):
             for member in cluster:
@@ -88,7 +87,7 @@ def test_rolling_upgrade_and_rollback_under_load(tmp_path, release):
         cluster[0].run(None).wait_ready()
 
 
-@each_release
+@previous_release
 def test_mixed_members_apply_alike_and_so_does_a_later_member(tmp_path, release):
     with released_cluster(release, tmp_path) as cluster:
         for member in cluster:
@@ -105,20 +104,7 @@ def test_mixed_members_apply_alike_and_so_does_a_later_member(tmp_path, release)
         check_equal(cluster)
 
 
-@pytest.mark.parametrize("release", WITHOUT_MARKS)
-def test_member_with_the_wrong_release_stops_before_it_serves(tmp_path, release):
-    with released_cluster(release, tmp_path) as cluster:
-        member = cluster[0]
-        connect_without_space(member)
-        assert member.run(None, "--written-by", "2e35ca0" if release == "a93e439" else "a93e439").wait_exit() == 1
-        assert f"runs the release {release}" in member.output.text()
-        assert member.ready_line not in member.output.text()
-        (member.data_dir / "applied").unlink(missing_ok=True)
-        member.run(None, "--written-by", release).wait_ready()
-        check_equal(cluster)
-
-
-@each_release
+@previous_release
 def test_snapshots_cross_the_versions_in_both_directions(tmp_path, release):
     with released_cluster(release, tmp_path, "--snapshot-entries=500") as cluster:
         new, old = cluster[0].run(None).wait_ready(), cluster[1]
@@ -135,7 +121,7 @@ def test_snapshots_cross_the_versions_in_both_directions(tmp_path, release):
             check_equal(cluster)
 
 
-@each_release
+@previous_release
 def test_console_counts_released_members_as_reachable(tmp_path, release):
     with released_cluster(release, tmp_path) as cluster:
         new = cluster[0].run(None).wait_ready()
@@ -144,24 +130,14 @@ def test_console_counts_released_members_as_reachable(tmp_path, release):
             return consul_server.call(new.endpoint, "POST", "/ui/api/cluster").json["status"]
 
         seen = eventually(lambda: (now := status())["healthy"] and now)
-        known = release not in WITHOUT_MARKS
-        assert ["witan_version" in member for member in seen["members"]] == [True, known, known]
+        assert all("witan_version" in member for member in seen["members"])
         assert seen["failures_survived"] == 1
         cluster[2].kill()
         eventually(lambda: status()["failures_survived"] == 0, 30)
         cluster[2].start().wait_ready()
 
 
-@pytest.mark.parametrize("release", ["edab25c"])
-def test_released_member_refuses_a_memory_limit_and_keeps_the_old_quota(tmp_path, release):
-    with released_cluster(release, tmp_path) as cluster:
-        old = cluster[0].endpoint
-        before = witan("quota", "set", "/a/", "--keys=5", endpoints=old)
-        assert "too old for --memory" in witan("quota", "set", "/a/", "--memory=1MiB", endpoints=old, code=1)
-        assert witan("quota", "list", endpoints=old) == before
-
-
-@pytest.mark.parametrize("release", [releases.PREVIOUS])
+@previous_release
 def test_upgrade_raises_no_alert(tmp_path, release):
     """Each member counts as down for a minute, and as just started for five."""
     def samples(stopped=None):

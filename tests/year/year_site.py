@@ -112,12 +112,8 @@ class Site:
     def _found(self):
         self.cluster = Recommended(self.network, 3, f"--memory-quota {QUOTA_MIB}MiB", start=False)
         self.operator, self.members = self.cluster.operator, self.cluster.members
-        # The previous release cannot read a newer cluster file, and lacks the rights that newer grants use.
         self.upgraded_path = self.operator.variables["PATH"]
-        for machine in (self.operator, *self.members):
-            machine.variables["PATH"] = f"{pathlib.Path(releases.program(RELEASE)).parent}:{self.upgraded_path}"
-        self.operator.run("rm -r cluster.secret .config")
-        self.operator.witan("init", "cluster.secret", "--seeds", self.cluster.seed, "--founders", "n1,n2,n3")
+        self.cluster.use_release(releases.program(RELEASE))
         self.cluster.start()
         self.west = Recommended(self.network, name="west")
 

@@ -113,10 +113,10 @@ class ConsulHolder(Holder):
 
 
 @contextlib.contextmanager
-def running(members, consul):
+def running(members):
     """Yields a function that waits for further writes through every API. Checks all writes and sessions at the end."""
     with contextlib.ExitStack() as stack:
-        kinds = [EtcdHolder, ZooKeeperHolder, *([ConsulHolder] if consul else [])]
+        kinds = [EtcdHolder, ZooKeeperHolder, ConsulHolder]
         holders = [stack.enter_context(contextlib.closing(kind(members))) for kind in kinds]
         writers = stack.enter_context(load.Load([member.endpoint for member in members], 3, 1))
         for holder in holders:

@@ -44,21 +44,20 @@ exec chroot root bash -c "echo $pid; read"
 
 
 @contextlib.contextmanager
-def running(directory, shared, own_network=True):
+def running(directory, shared):
     """Yields a function that runs a shell script on the copy, which has no Witan installed.
 
-    `directory` is empty; `shared` appears as /mnt. Copies without a network of their own share the test's loopback.
+    `directory` is empty; `shared` appears as /mnt.
     """
-    network = ["--net"] if own_network else []
     if subprocess.run([*UNSHARE, "true"], check=False).returncode != 0:
         pytest.skip("needs root, with the permission to create namespaces")
     command = [*UNSHARE, "bash", "-ec", BOOT, "-", directory, shared]
-    with sites.alone() if own_network else contextlib.nullcontext():
+    with sites.alone():
         first = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=ENVIRONMENT)
     with first:
         pid = first.stdout.readline()
         assert pid, "the copy of the machine could not be mounted"
-        enter = ["nsenter", f"--target={int(pid)}", "--mount", *network, "--pid", "--root", "--wd"]
+        enter = ["nsenter", f"--target={int(pid)}", "--mount", "--net", "--pid", "--root", "--wd"]
 
         def shell(script, stdin=""):
             return run(*enter, "bash", "-ec", script, input=stdin, env=ENVIRONMENT).strip()

@@ -6,6 +6,7 @@ member and each application have a machine and a home of their own. An applicati
 
 import http.client
 import json
+import os
 import re
 import shutil
 import ssl
@@ -150,10 +151,8 @@ class Recommended:
         self.network, self.flags, self.members = network, flags, []
         self.seed = f"{name}.example.net" if name else SEED
         self.operator = self._add(f"{name}-ops" if name else "ops", User)
-        founders = [f"{name or 'n'}{number + 1}" for number in range(size)]
-        self.add_members(*founders)
-        self.operator.witan("init", "cluster.secret", "--seeds", self.seed, "--founders", ",".join(founders))
-        (self.operator.context,) = self.operator.folder.glob(".config/witan/**/*.context")
+        self.add_members(*(f"{name or 'n'}{number + 1}" for number in range(size)))
+        self._init()
         if start and size == 1 and not flags:
             self._found_quickly()
         if start:
@@ -165,6 +164,18 @@ class Recommended:
         member.serve("--heartbeat-ms 10 --election-ms 100")
         member.logs(READY)
         member.stop()
+
+    def use_release(self, program):
+        """Lets the operator and the members run an earlier `program`, which also writes the cluster file again."""
+        for machine in (self.operator, *self.members):
+            machine.variables["PATH"] = f"{os.path.dirname(program)}:{machine.variables['PATH']}"
+        self.operator.run("rm -r cluster.secret .config")
+        self._init()
+
+    def _init(self):
+        founders = ",".join(member.name for member in self.members)
+        self.operator.witan("init", "cluster.secret", "--seeds", self.seed, "--founders", founders)
+        (self.operator.context,) = self.operator.folder.glob(".config/witan/**/*.context")
 
     def _add(self, name, kind):
         (machine,) = self.network.add(name, kind=kind)

@@ -33,10 +33,6 @@ def in_upgrade_run(*values):
     return [pytest.param(value, marks=[pytest.mark.accept, pytest.mark.released]) for value in values]
 
 
-def has_consul(release):
-    return release != "a93e439"
-
-
 def recorded(release):
     """The facts and the dump of the release's data."""
     found = json.loads((FILES / f"{release}-expected.json").read_text())
@@ -70,10 +66,6 @@ class Member(consul_server.ConsulServer):
         argv = [*super().argv(), *map(str, self.flags)]
         if self.release:
             argv[0] = program(self.release)
-        if self.release == "a93e439":
-            argv.append("--api-threads=0")  # with API threads, a race in this release crashes some of its starts
-        for flag in () if has_consul(self.release) else ("--consul-listen", "--dns-listen"):
-            del argv[argv.index(flag) : argv.index(flag) + 2]
         return argv
 
     def run(self, release, *flags):
