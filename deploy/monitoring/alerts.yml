@@ -9,12 +9,6 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "Prometheus does not scrape all members, so their state is unknown"}
-      # The wait lets an upgrade pass.
-      - alert: WitanMemberTooOld
-        expr: witan_feature_level{job=~"witan.*"} unless on (job, instance) witan_condition
-        for: 12h
-        labels: {severity: warning}
-        annotations: {summary: "most of these alerts cannot see {{ $labels.instance }}, which runs a release before 0.6.0"}
       # The hand-overs of a rolling restart do not count.
       - alert: WitanFrequentElections
         expr: sum by (job) (increase(witan_unplanned_elections_total{job=~"witan.*"}[15m])) > 4

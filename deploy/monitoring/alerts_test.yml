@@ -17,16 +17,6 @@ tests:
             exp_annotations: {summary: "Prometheus does not scrape all members, so their state is unknown"}
   - interval: 1m
     input_series:
-      - series: 'witan_feature_level{job="witan", instance="n1"}'
-        values: 12x730
-    alert_rule_test:
-      - eval_time: 725m
-        alertname: WitanMemberTooOld
-        exp_alerts:
-          - exp_labels: {severity: warning, job: witan, instance: n1}
-            exp_annotations: {summary: "most of these alerts cannot see n1, which runs a release before 0.6.0"}
-  - interval: 1m
-    input_series:
       - series: 'witan_unplanned_elections_total{job="witan", instance="n1"}'
         values: 0+1x30
     alert_rule_test:

@@ -76,7 +76,7 @@ struct TaskSchedule {
 
 struct TaskScheduleInfo {
   TaskSchedule schedule;
-  std::string error;  // why the schedule does not tick: the leader lacks the zone, or is too old for the options
+  std::string error;  // why the schedule does not tick: the leader lacks the time zone
 };
 
 enum class TaskState : uint8_t { Waiting, Running, Done, Failed, Cancelled };

@@ -126,7 +126,7 @@ const MemberRow = ({ member, isSelf }: { member: Member; isSelf: boolean }): JSX
     <td className="code">{visible(member.address)}</td>
     {member.witan_version === undefined ? (
       <td colSpan={5} className="dim">
-        {member.error ?? "This release reports no details: use witan status."}
+        {member.error}
       </td>
     ) : (
       <>

@@ -31,8 +31,7 @@ interface Quota {
 }
 type List = "clients" | "reads" | "writes" | "users" | "slowed";
 interface Loads {
-  // A member of an earlier release reports fewer lists.
-  members: Record<string, (Partial<Record<List, Load[]>> & { slow: Slow[] }) | null>;
+  members: Record<string, (Record<List, Load[]> & { slow: Slow[] }) | null>;
   quotas: Quota[];
   data: { name: string; keys: number; bytes: number }[];
 }

@@ -14,7 +14,6 @@ namespace witan::console {
 namespace {
 
 constexpr Duration kReportTimeout = kConfirmationTimeout + milliseconds(800);
-constexpr Duration kOutdatedFor = seconds(10);
 constexpr size_t kLargestPrefixes = 20;
 
 std::string address_of(const node::MemberInfo& member) {
@@ -69,7 +68,6 @@ void Cluster::collect(Done done) {
 }
 
 void Cluster::ask_all(const std::vector<node::MemberInfo>& members) {
-  std::erase_if(outdated_, [&](const auto& one) { return context_.loop.now() - one.second > kOutdatedFor; });
   missing_ = members.size();
   for (const node::MemberInfo& member : members) {
     auto done = [this, member, asked = context_.loop.wall()](const Result<Blob>& answer) {
@@ -77,8 +75,6 @@ void Cluster::ask_all(const std::vector<node::MemberInfo>& members) {
     };
     if (member.id == context_.client.member_id()) {
       make_report(context_, std::move(done));
-    } else if (outdated_.contains(member.id)) {
-      done(Blob(""));
     } else {
       ask_member_(member.id, kReportTimeout, std::move(done));
     }
@@ -94,10 +90,7 @@ void Cluster::take(const node::MemberInfo& member, const Result<Blob>& answer, W
   } else if (std::optional<Report> decoded = decode_report(*answer, asked, context_.loop.wall())) {
     report = std::move(*decoded);
   } else {
-    // The member is reachable, and nothing else is known about it.
-    outdated_.try_emplace(member.id, context_.loop.now());
-    const node::View view = context_.client.view();
-    report.status = {.leader = view.leader, .term = view.term, .refusal = view.leader == kNoMember ? "no leader" : ""};
+    report.status.error = "its report is unreadable";
   }
   report.status.id = member.id;
   report.status.name = member.name;
@@ -109,12 +102,6 @@ void Cluster::take(const node::MemberInfo& member, const Result<Blob>& answer, W
 
 void Cluster::finish() {
   std::vector<Report> reports = std::exchange(reports_, {});
-  // A release without reports confirms no read, so the read of this member decides for that member, too.
-  const auto own =
-      std::ranges::find(reports, context_.client.member_id(), [](const Report& one) { return one.status.id; });
-  for (Report& report : reports) {
-    if (own != reports.end() && outdated_.contains(report.status.id)) report.status.refusal = own->status.refusal;
-  }
   std::ranges::sort(reports, {}, [](const Report& report) { return health::name_of(report.status); });
   for (Done& done : std::exchange(waiting_, {})) done(reports);
 }

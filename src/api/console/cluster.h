@@ -1,7 +1,6 @@
 // Cluster: collects the reports of all members, also without a quorum.
 #pragma once
 
-#include <map>
 #include <vector>
 
 #include "api/console/call.h"
@@ -29,8 +28,6 @@ class Cluster {
   std::vector<Done> waiting_;
   std::vector<Report> reports_;
   size_t missing_ = 0;  // reports
-  // Members of a release without reports, with the time of their answer. They log a warning at each question.
-  std::map<MemberId, Instant> outdated_;
 };
 
 }  // namespace witan::console

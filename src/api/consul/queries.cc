@@ -516,7 +516,7 @@ void Queries::finish(Waiter& waiter, const EncodedPtr& encoded, const auth::Righ
     headers.append("\r\nX-Consul-Query-Backend: blocking-query\r\n");
   }
   if (waiter.options.cached) headers += waiter.cache_hit ? "X-Cache: HIT\r\nAge: 0\r\n" : "X-Cache: MISS\r\n";
-  if (rights != nullptr && waiter.query->request.target.get(kGuardFacts) == kRightsInHeader) {
+  if (rights != nullptr && waiter.query->request.target.has(kGuardFacts)) {
     headers += fmt::format("{}: {}\r\n", kRightsHeader, rights->digest());
   }
   send(http_, key, encoded, std::move(headers));

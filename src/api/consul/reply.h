@@ -49,7 +49,7 @@ struct Request {
   Credentials credentials;
   Clearance clearance;  // the Gate sets this field and the next
   Author author;
-  std::string holder_address{};  // the client's, if a new session may store its holder (store::kFeatureOfHolders)
+  std::string holder_address{};  // the client's, if the request creates a session
   uint32_t max_sessions = 0;     // of the caller, for a new session; 0: no limit
   uint64_t agent_id = 0;         // of an agent that accepts a reference (link/protocol.h); otherwise 0
 };

@@ -160,9 +160,7 @@ class Server::Impl final : public HttpHandler, private discovery::ViewObserver {
       return conclude(key, route, request, allowed.error());
     }
     const bool opens_session = context_.member != nullptr && route.path == "/v1/session/create";
-    if (opens_session && context_.member->view().feature_level >= store::kFeatureOfHolders) {
-      request.holder_address = http_.remote(key);
-    }
+    if (opens_session) request.holder_address = http_.remote(key);
     if (is_forwarded) return upstream_->forward(http_, key, http, *routed);
     if (federation_) {
       const bool is_link = route.between_datacenters || !http.header(kViaHeader).empty();

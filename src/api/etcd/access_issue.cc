@@ -27,10 +27,9 @@ constexpr size_t kCredentialIdBytes = 16;
 Result<> check_issue(Service& service, const witanpb::IssueRequest& request) {
   const uint32_t level = service.client().view().feature_level;
   const bool concerns_previous = request.keep_previous() || request.revoke_previous();
-  if (const uint32_t needed = concerns_previous ? store::kFeatureOfGrantOwners : store::kFeatureOfGrants;
-      level < needed) {
-    return fail(Code::Refused,
-                fmt::format("issued credentials need feature level {}, and the cluster has level {}", needed, level));
+  if (concerns_previous && level < store::kFeatureOfGrantOwners) {
+    return fail(Code::Refused, fmt::format("previous credentials need feature level {}, and the cluster has level {}",
+                                           store::kFeatureOfGrantOwners, level));
   }
   if (!request.password().empty() && request.password().size() < kMinIssuedPassword) {
     return fail(Code::Invalid, fmt::format("an issued password has at least {} random characters", kMinIssuedPassword));
@@ -46,7 +45,7 @@ Result<auth::User> issued_user(Service& service, const auth::Tables& tables, con
   if (before == nullptr && hash.empty()) return refuse_with(Error::UserNotFound).error();
   if (before != nullptr && request.only_new()) return refuse_with(Error::UserExists).error();
   auth::User user = before != nullptr ? *before : auth::User{.name = request.user(), .created = revision};
-  for (const std::string& role : request.roles()) TRY(give_role(service, tables, user, role));
+  for (const std::string& role : request.roles()) TRY(give_role(tables, user, role));
   // A user has at most two sets of credentials. The older set may still be in use, so it does not end unasked.
   if (request.keep_previous() && user.has_previous()) {
     return fail(Code::Invalid, "the user still has previous credentials: revoke those first");

@@ -17,7 +17,7 @@ Status status_of_access(const witan::Error& error);
 // Errors: `empty`, or Invalid for a name that is too long.
 Result<> check_name(std::string_view name, Error empty);
 // A step of a plan. Error: that for RoleNotFound.
-Result<> give_role(Service& service, const auth::Tables& tables, auth::User& user, const std::string& role);
+Result<> give_role(const auth::Tables& tables, auth::User& user, const std::string& role);
 // Sends a response that has only a header, as all responses to changes do.
 void reply_with_header(Service& service, CallKey call);
 

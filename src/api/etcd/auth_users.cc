@@ -48,9 +48,8 @@ bool is_root_by_token(Service& service, const auth::User& user) {
 
 }  // namespace
 
-Result<> give_role(Service& service, const auth::Tables& tables, auth::User& user, const std::string& role) {
-  const bool has_level = service.client().view().feature_level >= store::kFeatureOfGrants;
-  const bool needs_no_record = role == auth::kRoot || (has_level && is_maintenance_role(tables, role));
+Result<> give_role(const auth::Tables& tables, auth::User& user, const std::string& role) {
+  const bool needs_no_record = role == auth::kRoot || is_maintenance_role(tables, role);
   if (!needs_no_record && tables.role(role) == nullptr) return refuse_with(Error::RoleNotFound);
   if (std::ranges::count(user.roles, role) == 0) user.roles.push_back(role);
   std::ranges::sort(user.roles);
@@ -107,7 +106,7 @@ void auth_user_grant_role(Service& service, CallKey call, std::string_view messa
   change_user(service, call, request.user(),
               [&service, role = request.role()](const auth::Tables& tables, auth::User& user,
                                                 auth::Change& change) -> Result<> {
-                TRY(give_role(service, tables, user, role));
+                TRY(give_role(tables, user, role));
                 return_role_to_token(service.access().options(), tables, user, change);
                 return {};
               });

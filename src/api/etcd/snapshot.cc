@@ -50,7 +50,7 @@ class SnapshotCall final : public StreamHandler {
     });
   }
 
-  void on_user_agent() override { is_foreign_ = service_.client().view().feature_level >= store::kFeatureOfRecovery; }
+  void on_user_agent() override { is_foreign_ = true; }
   void on_writable() override { read(); }
   void on_access() override {
     if (!service_.access().standing(service_.transport().subject(call_)).may_back_up()) {
@@ -107,8 +107,7 @@ class SnapshotCall final : public StreamHandler {
     // The commands of this project note their backups themselves, after they have checked the file. Other clients
     // may fail to store what they have received.
     if (is_foreign_ && service_.client().view().leader != kNoMember) {
-      const bool may_say_so = service_.client().view().feature_level >= store::kFeatureOfDownloads;
-      const store::BackupNote note{.covered_ms = begun_.ms, .is_download = may_say_so};
+      const store::BackupNote note{.covered_ms = begun_.ms, .is_download = true};
       service_.client().propose(node::Caller::member(), note, [](const auto&) {});
     }
     service_.transport().finish(call_, {});

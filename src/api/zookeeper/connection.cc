@@ -269,7 +269,6 @@ void Connection::announce_login() {
   if (stage_ != Stage::Open || !context_.access.judge().identifies_callers()) return;
   const std::string_view subject = authentication_.identities().subject();
   if (subject == announced_subject_ || session_.read_only) return;
-  if (context_.client.view().feature_level < store::kFeatureOfHolders) return;
   announced_subject_ = subject;
   // The client of an ended certificate keeps its new session, so that its requests get a clear denial.
   if (context_.access.judge().is_revoked(subject)) return;

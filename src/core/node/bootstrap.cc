@@ -117,11 +117,7 @@ class Joiner final : public Preparation, public peer::Handler {
     peers_->call_address(target, call, seconds(2), [this](const peer::CallResult& reply) {
       if (!reply) return retry("the cluster has not added this member: " + reply.error().message);
       const Result<ChangeAnswer> answer = decode_change_answer(reply->view());
-      if (!answer) {
-        return retry(fmt::format(
-            "the cluster has not added this member: {}; members of an earlier release need `witan member add`",
-            answer.error().message));
-      }
+      if (!answer) return retry("the cluster has not added this member: " + answer.error().message);
       const bool is_full = !*answer && answer->error() == MemberFailure::TooManyLearners;
       retry(is_full ? "the cluster has too many learners and spares: see `witan member list`, and remove one"
                     : "the cluster has not added this member: see `witan status`");

@@ -26,6 +26,10 @@ std::optional<store::Command> command_in(const raft::Entry& entry) {
   return command ? std::optional(std::move(*command)) : std::nullopt;
 }
 
+std::optional<uint32_t> mark_in(const raft::Entry& entry) {
+  return command_in(entry).and_then(store::marked_level);
+}
+
 bool stops_older_release(const raft::Entry& entry) {
   return entry.kind == raft::EntryKind::Command && store::needed_level(entry.data.view()) > kOlder;
 }
@@ -188,10 +192,14 @@ std::optional<uint32_t> evident_level(const store::Store& store, const StoredLog
 
 std::optional<uint32_t> first_mark(std::span<const raft::Entry> entries) {
   for (const raft::Entry& entry : entries) {
-    const auto command = command_in(entry);
-    if (const auto level = command ? store::marked_level(*command) : std::nullopt) return level;
+    if (const auto level = mark_in(entry)) return level;
   }
   return {};
+}
+
+bool reaches_level(const store::Store& store, std::span<const raft::Entry> entries, uint32_t level) {
+  const auto raises = [level](const raft::Entry& entry) { return mark_in(entry).value_or(0) >= level; };
+  return store.level() >= level || std::ranges::any_of(entries, raises);
 }
 
 Result<> settle_first_level(std::unique_ptr<store::Store>& store, const StoredLog& log) {

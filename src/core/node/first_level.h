@@ -31,4 +31,7 @@ Result<> settle_first_level(std::unique_ptr<store::Store>& store, const StoredLo
 // The level of the first mark among `entries`.
 std::optional<uint32_t> first_mark(std::span<const raft::Entry> entries);
 
+// Whether `store` has `level`, or one of the `entries` after it raises the state to that level.
+bool reaches_level(const store::Store& store, std::span<const raft::Entry> entries, uint32_t level);
+
 }  // namespace witan::node

@@ -17,13 +17,12 @@ namespace {
 
 // The old cluster may have run on after the end of the archive. The new revision is round, so that copies of one
 // archive which end at different moments give the same cluster.
-int64_t bump_above_archive(const store::Store& restored, const std::vector<store::Revision>& archive_ends,
-                           bool can_jump) {
+int64_t bump_above_archive(const store::Store& restored, const std::vector<store::Revision>& archive_ends) {
   int64_t highest = 0;
   for (const store::Revision end : archive_ends) {
     // The jump passes the revisions that came from the clock. A bump would put the cluster ahead of the clock, and the
     // jump of a second attempt would then be too short.
-    if (end < store::kFirstClockRevision || !can_jump) highest = std::max(highest, end.value);
+    if (end < store::kFirstClockRevision) highest = std::max(highest, end.value);
   }
   // Rounding down and adding two steps leaves at least one whole step above the archive.
   return std::max<int64_t>((highest / store::kSafeBump + 2) * store::kSafeBump - restored.revision().value, 1);
@@ -31,15 +30,8 @@ int64_t bump_above_archive(const store::Store& restored, const std::vector<store
 
 // Plans the jump to the clock, which needs a bump to record the skipped revisions.
 void plan_jump(const store::Store& first_state, const std::vector<store::Revision>& archive_ends, HistoryPlan& plan) {
-  // A hold raises the level of the data itself.
-  const bool can_jump = plan.steps.holds_writes() || first_state.level() >= store::kFeatureOfRestores;
-  plan.revision_bump = archive_ends.empty() ? 1 : bump_above_archive(first_state, archive_ends, can_jump);
+  plan.revision_bump = archive_ends.empty() ? 1 : bump_above_archive(first_state, archive_ends);
   plan.steps.jump_above = archive_ends.empty() ? first_state.revision() : std::ranges::max(archive_ends);
-  if (can_jump) return;
-  plan.warnings.push_back(fmt::format(
-      "the data has feature level {}. With --end-sessions=false, the revision rises further only if all members run "
-      "before the first write, and reach level {}. Otherwise a second restore repeats fencing tokens",
-      first_state.level(), store::kFeatureOfRestores));
 }
 
 // Only an archive shows revisions that the old cluster has reached after the restored state.

@@ -93,6 +93,7 @@ struct Node::Core {
   std::unique_ptr<peer::Peers> peers;
   const uint64_t incarnation = Rng(environment.seed).fork("process").next() | 1;  // never 0, as peer::Hello demands
   bool has_run = false;
+  bool is_below_min_level = false;  // of the data at the start
   std::optional<founding::StartCheck> start_check;
   bool is_published = false;  // the membership has this member's present address
   Task displaced;
@@ -148,6 +149,7 @@ Result<> Node::Core::recover() {
   const auto applied = read_applied_state(environment.disk, options.data_dir, identity.cluster_id);
   TRY(settle_first_level(
       store, {.snapshots = *files, .entries = initial.entries, .applied = applied, .written_at = options.written_at}));
+  is_below_min_level = !reaches_level(*store, initial.entries, store::kMinFeatureLevel);
   replay_check.emplace(environment.disk, *file_worker, options.data_dir, identity.cluster_id, logger);
   if (applied) expect_replay(*applied, initial);
   if (planted(Bug::AppliedIndexApartFromEffects)) believe_commit(initial, meta);
@@ -335,10 +337,8 @@ void Node::Core::assemble(raft::Initial initial, std::unique_ptr<store::Store> s
                                          environment.state_loop, *snapshots, Logger(&state_log, "node"));
   const StateRemotes to_state{.state = {environment.loop, environment.state_loop, *state},
                               .outcomes = {environment.loop, environment.state_loop, state->outcomes()}};
-  ConsensusOptions for_consensus = consensus_options();
-  for_consensus.written_at = marked ? 0 : options.written_at;
   Rng rng(environment.seed);
-  consensus = std::make_unique<Consensus>(std::move(for_consensus), std::move(initial), environment.loop, *log,
+  consensus = std::make_unique<Consensus>(consensus_options(), std::move(initial), environment.loop, *log,
                                           *transfer, to_state, rng.fork("raft"), Logger(&consensus_log, "node"));
   to_consensus.emplace(environment.state_loop, environment.loop, *consensus);
   make_peers(rng.fork("peer"));
@@ -366,6 +366,7 @@ void Node::Core::make_peers(Rng rng) {
   peer_options.has_cluster_file = options.has_cluster_file;
   peer_options.self.cluster_id = identity.cluster_id;
   peer_options.self.feature_level = store::kFeatureLevel;
+  peer_options.self.min_peer_level = store::kMinFeatureLevel;
   peer_options.self.member = identity.member;
   peer_options.self.directory_uuid = identity.directory_uuid;
   if (auto address = env::parse_address(options.peer_url)) peer_options.self.reached_at = std::move(*address);
@@ -451,7 +452,7 @@ void Node::check_start(Function<void(const std::string&)> on_wait, Function<void
   Core& core = *core_;
   founding::StartCheck::Parts parts{core.options,     core.environment, core.consensus->finder_options(),
                                     *core.peers,      core.identity,    core.consensus->configuration(),
-                                    core.incarnation, core.has_run};
+                                    core.incarnation, core.has_run, core.is_below_min_level};
   core.start_check.emplace(std::move(parts), std::move(on_wait), std::move(done));
 }
 

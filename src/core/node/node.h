@@ -155,7 +155,7 @@ class Node {
   // Answers the calls of ask_report() on other members. `report` runs on the environment's `loop`, and so must its
   // argument. The node does not read the bytes.
   void on_report(Function<void(Function<void(Blob)>)> report);
-  // Asks another member for its report. A member of an earlier release answers with a refusal (core/node/calls.h). Call
+  // Asks another member for its report. Call
   // it on the environment's `loop`, where `done` runs. Errors: the member is not connected, or does not answer in time.
   void ask_report(MemberId member, Duration timeout, Function<void(Result<Blob>)> done);
   // The same pair for the login tokens in use. `answer` gets the sender and its bytes.

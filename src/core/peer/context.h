@@ -88,7 +88,7 @@ struct Context {
   std::set<MemberId> removed = {};              // members that were removed from the cluster
   std::map<MemberId, SeenAddresses> seen_addresses = {};
   std::map<MemberId, Traffic> traffic = {};
-  Function<void(const Hello&)> on_hello = {};
+  Function<void(const env::Address&, const Hello&)> on_callee = {};
   Function<void(const LastAddresses&)> on_move = {};
   Function<void(const env::Address&)> on_original = {};
   MoveCheck* moves = nullptr;          // set after construction, because it uses this object

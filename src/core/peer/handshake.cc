@@ -16,6 +16,16 @@ std::optional<std::string> refuse_protocol(const Hello& here, const Hello& there
       there.max_protocol);
 }
 
+// Does not apply to joining callers, because a new server must learn of a running cluster of any release, so that it
+// starts no second cluster.
+std::optional<std::string> refuse_level(const Hello& here, const Hello& there) {
+  if (there.feature_level >= here.min_peer_level) return {};
+  return fmt::format(
+      "member {:x} runs a release without feature level {}, which member {:x} needs: upgrade one release at a time, or "
+      "stop all members before you start the new program",
+      there.member.value, here.min_peer_level, here.member.value);
+}
+
 std::optional<std::string> refuse_directory(const Hello& there, const PeerRecord* record) {
   if (record == nullptr || record->directory_uuid.empty() || record->directory_uuid == there.directory_uuid) return {};
   return fmt::format(
@@ -64,6 +74,7 @@ std::optional<std::string> refuse_caller(const Hello& self, const Greeting& call
         there.member.value, self.cluster_id);
   }
   if (there.member == kNoMember) return "the member did not send its id";
+  if (auto why = refuse_level(self, there)) return why;
   return refuse_directory(there, record);
 }
 
@@ -80,6 +91,7 @@ std::optional<std::string> refuse_callee(const Greeting& said, const Hello& answ
     return fmt::format("member {:x} answers where member {:x} was called: correct the address with member update",
                        answer.member.value, said.hello.target.value);
   }
+  if (auto why = refuse_level(said.hello, answer)) return why;
   return refuse_directory(answer, record);
 }
 

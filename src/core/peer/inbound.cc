@@ -111,8 +111,7 @@ void Inbound::refuse(const std::string& why, const std::optional<env::Address>& 
   const Hello& self = context_.options.self;
   const bool removed = context_.removed.contains(from()) && caller_.hello.cluster_id == self.cluster_id &&
                        caller_.hello.target == self.member;
-  const bool reads_original = caller_.hello.incarnation != 0;  // earlier releases do not know that frame
-  link_.send(original && reads_original ? make_frame(FrameType::Original, original->text())
+  link_.send(original ? make_frame(FrameType::Original, original->text())
                                         : make_frame(removed ? FrameType::Removed : FrameType::Refuse, why));
   link_.close_after_flush();
 }
@@ -164,7 +163,6 @@ void Inbound::accept() {
   }
   if (is_unknown()) return;
   if (context_.learn_address(caller_.hello, link_.remote())) owner_.on_address_changed(from());
-  if (context_.on_hello) context_.on_hello(caller_.hello);
 }
 
 void Inbound::on_frame(const Frame& frame) {

@@ -7,7 +7,7 @@
 namespace witan::peer {
 
 Joiner::Joiner(Context& context, const env::Address& to, Call call, Duration timeout, Function<void(CallResult)> done)
-    : context_(context), address_(to.text()), call_(std::move(call)), done_(std::move(done)) {
+    : context_(context), address_(to), call_(std::move(call)), done_(std::move(done)) {
   // A joining member sends no cluster or member id, even if this member has them.
   Greeting greeting{.purpose = Purpose::Join, .hello = context_.options.self};
   greeting.hello.cluster_id = 0;
@@ -27,6 +27,7 @@ void Joiner::check(Instant now) {
 void Joiner::on_attempted(AttemptResult outcome) {
   context_.deferred.destroy(std::move(attempt_));
   if (!outcome) return fail_with(std::move(outcome.error()));
+  if (context_.on_callee) context_.on_callee(address_, outcome->hello);
   link_ = std::move(outcome->link);
   link_->set_owner(*this);
   Chain payload = encode_call(1, call_.kind, call_.payload);
@@ -51,7 +52,7 @@ void Joiner::on_frame(const Frame& frame) {
 void Joiner::on_lost(std::string_view why) { fail_with(fmt::format("the connection closed: {}", why)); }
 
 void Joiner::fail_with(std::string message) {
-  if (!message.contains(address_)) message.insert(0, address_ + ": ");
+  if (const std::string address = address_.text(); !message.contains(address)) message.insert(0, address + ": ");
   finish(std::unexpected(CallError{.sent = sent_, .message = std::move(message)}));
 }
 

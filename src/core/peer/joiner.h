@@ -27,7 +27,7 @@ class Joiner final : public Disposable, private Link::Owner {
   void finish(CallResult result);
 
   Context& context_;
-  const std::string address_;
+  const env::Address address_;
   Call call_;
   Function<void(CallResult)> done_;
   std::unique_ptr<Attempt> attempt_;

@@ -46,7 +46,6 @@ std::vector<env::Address> MoveCheck::former_addresses(MemberId member) const {
   return addresses;
 }
 
-// All processes of earlier releases have the incarnation 0, so they are believed until a later release has connected.
 bool MoveCheck::is_credible(const Hello& hello, const std::optional<env::Address>& seen_at) const {
   const Incarnations known = incarnations_of(hello.member);
   if (hello.incarnation == known.believed) return true;

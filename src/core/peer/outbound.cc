@@ -63,7 +63,6 @@ void Outbound::on_attempted(AttemptResult outcome) {
   throttle_ = {};
   context_.log.info("connected to {}", name());
   warn_about_address(outcome->hello);
-  if (context_.on_hello) context_.on_hello(outcome->hello);
 }
 
 void Outbound::warn_about_address(const Hello& hello) const {

@@ -33,13 +33,14 @@ namespace witan::peer {
 struct Hello {
   uint32_t min_protocol = 1;
   uint32_t max_protocol = 1;
-  uint32_t feature_level = 1;
+  uint32_t feature_level = 1;   // the highest level of the sender's program
+  uint32_t min_peer_level = 0;  // not sent: the lowest feature_level that this member accepts in another member
   uint64_t cluster_id = 0;  // 0, with member 0: a joining member, which may only ask for the members
   MemberId member;
   MemberId target;  // the member that the caller wants to reach; 0 when joining
   std::string directory_uuid;
   std::optional<env::Address> reached_at;  // the sender's own peer address, if it knows one
-  uint64_t incarnation = 0;                // random at each start of the sender; 0: a release before 0.5.0
+  uint64_t incarnation = 0;                // random at each start of the sender; never 0
 };
 
 // The address that each other member has announced last (core M19).
@@ -171,8 +172,8 @@ class Peers {
   std::optional<Instant> connected_since(MemberId to) const;
   // Adds the traffic, drops and round trips of each member to `page`.
   void measure(env::MetricPage& page) const;
-  // Sets a callback for each Hello of a known member. The leader records the feature level and directory UUID in it.
-  void on_hello(Function<void(const Hello&)> callback);
+  // Sets a callback for the Hello of each server that call_address() reaches. It runs before the `done` of that call.
+  void on_callee(Function<void(const env::Address&, const Hello&)> callback);
 
   // Asks the former addresses of `member` whether a process other than `incarnation` runs as that member (core M19).
   // `done` runs later, within Options::move_timeout. It is dropped if too many such questions are open.

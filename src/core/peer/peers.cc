@@ -342,7 +342,9 @@ void Peers::measure(env::MetricPage& page) const {
   }
 }
 
-void Peers::on_hello(Function<void(const Hello&)> callback) { core_->context.on_hello = std::move(callback); }
+void Peers::on_callee(Function<void(const env::Address&, const Hello&)> callback) {
+  core_->context.on_callee = std::move(callback);
+}
 
 void Peers::find_original(MemberId member, uint64_t incarnation, OriginalCallback done) {
   core_->moves.find_original(member, incarnation, std::move(done));

@@ -649,21 +649,17 @@ TEST_F(PeersTest, AnotherDirectoryIsRefusedEvenWhileConnected) {
   EXPECT_GE(b.lines.count("has data directory dir-2 but joined the cluster with dir-other"), 1u);
 }
 
-TEST_F(PeersTest, OnHelloIsCalledForEachConnection) {
-  std::vector<std::string> heard;
-  a.peers->on_hello([&](const Hello& hello) { heard.push_back(hello.directory_uuid); });
-  meet();
-  EXPECT_THAT(heard, ElementsAre("dir-2", "dir-2", "dir-2", "dir-2"));  // two connections in each direction
-}
-
 TEST_F(PeersTest, AJoiningMemberCanSendACall) {
   Options options{.self = {.cluster_id = 0x77}};
   Member joiner(loop, network, 8, options);
   std::optional<CallResult> result;
+  MemberId callee;
+  joiner.peers->on_callee([&](const env::Address& /*address*/, const Hello& hello) { callee = hello.member; });
   joiner.peers->call_address(a.address, {.kind = 9, .payload = Blob("who is there?")}, seconds(2),
                              [&](CallResult r) { result = std::move(r); });
   EXPECT_TRUE(loop.run_until([&] { return result.has_value(); }, seconds(1)));
   EXPECT_EQ(result->value().view(), "who is there?");
+  EXPECT_EQ(callee, kA);
   EXPECT_EQ(a.from, kNoMember);
   EXPECT_EQ(a.calls.at(0).kind, 9);
   loop.run_for(seconds(1));

@@ -47,7 +47,7 @@ struct Heartbeat {
   Term term;
   Index commit;
   uint64_t round = 0;  // never reused within a term; 0: only announces the commit index, without a reply
-  Term commit_term;    // the term of the leader's entry at `commit` (core M8); 0: compacted, or the leader is too old
+  Term commit_term;    // the term of the leader's entry at `commit` (core M8); 0: compacted
 };
 
 struct HeartbeatReply {
@@ -71,7 +71,7 @@ struct TimeoutNow {
 using Message = std::variant<VoteRequest, VoteReply, AppendRequest, AppendReply, Heartbeat, HeartbeatReply,
                              SnapshotReply, TimeoutNow>;
 
-// The feature levels of a member (core C5). Both are 0 if its program reports none.
+// The feature levels of a member (core C5).
 struct Levels {
   uint32_t limit = 0;  // the highest level that the member accepts
   uint32_t first = 0;  // the level at which the member applies the entries before the first mark

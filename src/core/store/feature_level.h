@@ -56,6 +56,9 @@ inline constexpr uint32_t kFeatureOfPromotions = 14;
 inline constexpr uint32_t kFeatureOfBindingAcls = 14;
 // A grant owns its records and its sessions, and a renewal can keep the previous credentials for a time (core C6a).
 inline constexpr uint32_t kFeatureOfGrantOwners = 14;
+// The level of the previous release. A member accepts no write below this level, and no peer whose program lacks it
+// (core C5d). So only the readers of stored data need a condition on a lower level.
+inline constexpr uint32_t kMinFeatureLevel = 13;
 inline constexpr uint32_t kFeatureLevel = 14;  // the highest level that this program supports
 
 // A mark is the entry that states a level: the command Nothing with that level in its header. So a program without

@@ -95,7 +95,7 @@ Answer decode_reply(const env::Address& address, const ServerReply& reply) {
     if (lacks_user) status.error = "it needs a user: use --user, --token, or the certificate of a user";
     return out;
   }
-  // A learner of etcd or of an earlier release refuses MemberList.
+  // A learner of etcd refuses MemberList.
   std::string ignored;
   if (parse(reply.answers[kMembers], list, ignored)) out.members.assign(list.members().begin(), list.members().end());
   out.cluster_id = response.header().cluster_id();
@@ -379,13 +379,8 @@ ServerRequest ClusterQuery::call(std::string path, std::string message) const {
 }
 
 ClusterStatus ClusterQuery::settled() const {
-  const ClusterStatus first = once();
-  // Earlier releases report only the number of their answered pings, so a working link shows in a later answer.
-  const bool needs_pongs = health::problems_of(first).empty() && !health::members_with_unreported_links(first).empty();
-  ClusterStatus cluster = first;
-  for (const Instant end = sender.now() + kLinkPatience;; cluster = once()) {
-    // A link is not blamed for its pings if another problem ends the wait early.
-    if (needs_pongs && health::problems_of(cluster).empty()) health::require_new_pongs(first, cluster);
+  for (const Instant end = sender.now() + kLinkPatience;;) {
+    ClusterStatus cluster = once();
     const size_t broken = health::broken_links(health::answering_members(cluster)).size();
     const bool lacks_only_links = broken > 0 && health::problems_of(cluster).size() == broken;
     if (!lacks_only_links || sender.now() >= end) return cluster;

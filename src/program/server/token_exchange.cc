@@ -20,8 +20,7 @@ TokenExchange::TokenExchange(env::Loop& loop, node::Node& node, const api::Acces
     : loop_(loop), node_(node), uses_(*options.token_uses), time_(options.time),
       interval_(std::min(options.token_ttl / kExchangesInTtl, kLongestExchangeInterval)), timer_(loop),
       clock_timer_(loop) {
-  node.on_token_uses([this](MemberId from, std::string_view bytes) {
-    refusing_.erase(from);
+  node.on_token_uses([this](MemberId /*from*/, std::string_view bytes) {
     Blob own(uses_.encode(now()));
     uses_.merge(bytes, now());
     return own;
@@ -53,19 +52,15 @@ void TokenExchange::schedule() {
 void TokenExchange::send(const std::string& uses) {
   const Blob bytes(uses);
   for (const MemberId member : node_.other_members()) {
-    if (refusing_.contains(member)) continue;
     ++unanswered_;
     node_.send_token_uses(member, bytes, kExchangeTimeout,
-                          guard_.wrap([this, member](const Result<Blob>& answer) { on_answer(member, answer); }));
+                          guard_.wrap([this](const Result<Blob>& answer) { on_answer(answer); }));
   }
 }
 
-void TokenExchange::on_answer(MemberId member, const Result<Blob>& answer) {
+void TokenExchange::on_answer(const Result<Blob>& answer) {
   --unanswered_;
-  if (answer) {
-    const bool merged = uses_.merge(answer->view(), now());
-    if (!merged) refusing_.insert(member);
-  }
+  if (answer) uses_.merge(answer->view(), now());
   if (informed_ && (answer || unanswered_ == 0)) std::exchange(informed_, nullptr)();
 }
 

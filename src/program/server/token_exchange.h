@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstddef>
-#include <set>
 #include <string>
 
 #include "core/node/node.h"
@@ -30,7 +29,7 @@ class TokenExchange {
   // Sends the uses at each interval, unless there are none.
   void schedule();
   void send(const std::string& uses);
-  void on_answer(MemberId member, const Result<Blob>& answer);
+  void on_answer(const Result<Blob>& answer);
 
   env::Loop& loop_;
   node::Node& node_;
@@ -41,8 +40,6 @@ class TokenExchange {
   env::Timer clock_timer_;
   Task informed_;  // null after its run
   size_t unanswered_ = 0;
-  // Members of an earlier release, which log a warning for each call. Such a member calls after its upgrade.
-  std::set<MemberId> refusing_;
   Guard guard_;
 };
 

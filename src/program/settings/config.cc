@@ -283,6 +283,17 @@ Parsed<void> set_log_level(Config& config, std::string_view text) {
   return {};
 }
 
+Parsed<void> set_max_feature_level(Config& config, std::string_view text) {
+  const auto level = parse_number(text, 0, store::kFeatureLevel);
+  if (level && *level < store::kMinFeatureLevel) {
+    return std::unexpected(fmt::format(
+        "this release needs level {0}. For a rolling upgrade, first remove the setting from all members with 0.6.0, and "
+        "then set it to {0}. Or stop all members, and start this release without the setting",
+        store::kMinFeatureLevel));
+  }
+  return store_parsed(level, config.max_feature_level);
+}
+
 Parsed<void> set_written_by(Config& config, std::string_view text) {
   if (text != "a93e439" && text != "2e35ca0") return std::unexpected(std::string("expected a93e439 or 2e35ca0"));
   config.written_at = text == "a93e439" ? store::kFeatureOfZnodes : store::kFeatureOfConsul;
@@ -526,12 +537,9 @@ constexpr Setting kSettings[] = {
      "interval between progress notifications of an idle etcd watch (default 10m; Kubernetes sets 5s)",
      set_progress_interval},
     {"max-feature-level", "LEVEL",
-     "keeps the cluster's feature level from rising above this one, so that members can go back to the last program: 2 "
-     "when upgrading from a93e439, 4 from 2e35ca0, 6 from 0.2.0, 10 from 0.3.0, 11 from 0.4.0, 12 from 0.5.0, 13 from "
-     "0.6.0 (default: the highest level of this program)",
-     [](Config& c, std::string_view t) {
-       return store_parsed(parse_number(t, store::kFeatureOfZnodes, store::kFeatureLevel), c.max_feature_level);
-     }},
+     "keeps the cluster's feature level from rising above this one, so that members can go back to the previous "
+     "release, whose level is 13 (default: the highest level of this program)",
+     set_max_feature_level},
     {"written-by", "RELEASE",
      "a93e439 or 2e35ca0: the release that last ran on the data directory; used only if the directory does not show it "
      "(default: none)",
@@ -730,13 +738,6 @@ Result<> check(Config& config) {
   }
   if (!config.consul.dns_required) close_dns_beside_client_certificates(config);
   TRY(config.refusals.note(check_ports(config)));
-  // No released program could open the data of one release at the level of the other.
-  if (config.written_at != 0 && config.max_feature_level < store::kFeatureOfLevels &&
-      config.max_feature_level != config.written_at) {
-    return fail(
-        Code::Invalid,
-        "--written-by and --max-feature-level name different releases: the level is 2 for a93e439, and 4 for 2e35ca0");
-  }
   TRY(api::consul::check_definitions(config.consul.options));
   // Thesis 9.2. etcd requires the same factor: below it, normal network jitter causes elections.
   if (config.election < 5 * config.heartbeat) {

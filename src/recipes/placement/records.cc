@@ -181,8 +181,6 @@ Result<> read(const wire::Json& in, ControllerRecord& out) {
   out = {.name = in["name"].text(),
          .problem = shortened(in["problem"].text()),
          .idle = in["idle"].flag(),
-         .tracks_holders = in["tracks_holders"].flag(),
-         .knows_extensions = in["knows_extensions"].flag(),
          .lacks_capacity = in["lacks_capacity"].flag()};
   return client::check_name("the name", out.name, kMaxName);
 }
@@ -384,7 +382,7 @@ std::string encode(const ControllerRecord& controller) {
   wire::JsonWriter out = begin_record();
   out.field("name", controller.name).optional("problem", controller.problem).optional("idle", controller.idle);
   out.optional("lacks_capacity", controller.lacks_capacity);
-  out.optional("tracks_holders", controller.tracks_holders).optional("knows_extensions", controller.knows_extensions);
+  out.field("tracks_holders", true).field("knows_extensions", true);  // 0.6.0 checks these two fields
   return out.close('}').take();
 }
 

@@ -80,7 +80,7 @@ struct Profile {
   bool leaving = false;  // the participant stops in order, or has done so
   bool expired = false;  // in a member's key only: the delay has passed
   NamedAmounts capacities{};
-  bool knows_extensions = false;  // in a registration only
+  bool knows_extensions = false;  // true in a registration, because 0.6.0 checks that
   bool reports_versions = false;  // in a registration only
 
   friend bool operator==(const Profile&, const Profile&) = default;
@@ -155,11 +155,6 @@ struct ControllerRecord {
   std::string name;
   std::string problem{};       // of the last plan
   bool idle = false;           // with weights or a planner of its own: the plan is carried out
-  bool tracks_holders = true;  // false in the record of a program that knows no holders
-  bool knows_extensions = true;
-  bool lacks_capacity = false;  // the last plan could not place all replicas within the capacities
-
-  friend bool operator==(const ControllerRecord&, const ControllerRecord&) = default;
 };
 
 // Errors: Invalid, with the limit that is exceeded.

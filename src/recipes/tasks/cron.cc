@@ -44,13 +44,11 @@ constexpr std::array<CronRange, 5> kCronRanges = {{
 
 struct CronAlias {
   std::string_view name;
-  std::string_view portable;
   std::string_view fields;
 };
 constexpr CronAlias kCronAliases[] = {
-    {"@hourly", "@hourly", "0 * * * *"},   {"@daily", "@daily", "0 0 * * *"},     {"@midnight", "@daily", "0 0 * * *"},
-    {"@weekly", "@weekly", "0 0 * * 0"},   {"@monthly", "@monthly", "0 0 1 * *"}, {"@yearly", "@yearly", "0 0 1 1 *"},
-    {"@annually", "@yearly", "0 0 1 1 *"},
+    {"@hourly", "0 * * * *"},  {"@daily", "0 0 * * *"},  {"@midnight", "0 0 * * *"}, {"@weekly", "0 0 * * 0"},
+    {"@monthly", "0 0 1 * *"}, {"@yearly", "0 0 1 1 *"}, {"@annually", "0 0 1 1 *"},
 };
 
 Result<CronAlias> find_cron_alias(std::string_view name) {
@@ -62,50 +60,35 @@ Result<CronAlias> find_cron_alias(std::string_view name) {
               "the aliases of cron are @hourly, @daily, @midnight, @weekly, @monthly, @yearly and @annually");
 }
 
-// Reads the items of lists, and notes spellings that not every release reads.
-class CronItemReader {
- public:
-  // Returns the bits of "*", "5" or "1-5", each with an optional step: "/2". "5/2" runs from 5 to the end of the range.
-  std::optional<uint64_t> bits(const std::string& item, size_t field) {
-    const CronRange& range = kCronRanges[field];
-    const std::vector<std::string> parts = absl::StrSplit(item, absl::MaxSplits('/', 1));
-    const std::vector<std::string> ends = absl::StrSplit(parts[0], absl::MaxSplits('-', 1));
-    const bool all = parts[0] == "*";
-    const bool open = all || (parts.size() == 2 && ends.size() == 1);
-    const auto step = parts.size() == 2 ? value(parts[1], {"step", 1, range.size()}) : 1U;
-    const auto first = all ? range.first : value(ends.front(), range);
-    auto last = open ? range.last : value(ends.back(), range);
-    if (!step || !first || !last) return {};
-    if (*step > range.last) is_portable_ = false;
-    if (field == kWeekday && *first > 0 && *last == 0) {  // "fri-sun"
-      last = kLastSunday;
-      is_portable_ = false;
-    }
-    if (*first > *last) return {};
-    uint64_t found = 0;
-    for (unsigned bit = *first; bit <= *last; bit += *step) found |= uint64_t{1} << bit;
-    return found;
+// Reads a number, or at least three letters of a name.
+std::optional<unsigned> cron_value(const std::string& text, const CronRange& range) {
+  for (unsigned i = 0; i < range.names.size(); ++i) {
+    if (text.size() >= kShortName && range.names[i].starts_with(text)) return range.first + i;
   }
+  unsigned number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (error != std::errc() || end != text.data() + text.size()) return {};
+  if (number < range.first || number > range.last) return {};
+  return number;
+}
 
-  bool is_portable() const { return is_portable_; }
-
- private:
-  // Reads a number, or at least three letters of a name.
-  std::optional<unsigned> value(const std::string& text, const CronRange& range) {
-    for (unsigned i = 0; i < range.names.size(); ++i) {
-      if (text.size() < kShortName || !range.names[i].starts_with(text)) continue;
-      if (text.size() > kShortName) is_portable_ = false;
-      return range.first + i;
-    }
-    unsigned number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    if (error != std::errc() || end != text.data() + text.size()) return {};
-    if (number < range.first || number > range.last) return {};
-    return number;
-  }
-
-  bool is_portable_ = true;
-};
+// Returns the bits of "*", "5" or "1-5", each with an optional step: "/2". "5/2" runs from 5 to the end of the range.
+std::optional<uint64_t> cron_item_bits(const std::string& item, size_t field) {
+  const CronRange& range = kCronRanges[field];
+  const std::vector<std::string> parts = absl::StrSplit(item, absl::MaxSplits('/', 1));
+  const std::vector<std::string> ends = absl::StrSplit(parts[0], absl::MaxSplits('-', 1));
+  const bool all = parts[0] == "*";
+  const bool open = all || (parts.size() == 2 && ends.size() == 1);
+  const auto step = parts.size() == 2 ? cron_value(parts[1], {"step", 1, range.size()}) : 1U;
+  const auto first = all ? range.first : cron_value(ends.front(), range);
+  auto last = open ? range.last : cron_value(ends.back(), range);
+  if (!step || !first || !last) return {};
+  if (field == kWeekday && *first > 0 && *last == 0) last = kLastSunday;  // "fri-sun"
+  if (*first > *last) return {};
+  uint64_t found = 0;
+  for (unsigned bit = *first; bit <= *last; bit += *step) found |= uint64_t{1} << bit;
+  return found;
+}
 
 bool has_bit(uint64_t bits, int64_t bit) { return (bits >> bit & 1) != 0; }
 
@@ -118,7 +101,6 @@ Result<Cron> Cron::parse(std::string_view text) {
   if (word.starts_with('@')) {
     const CronAlias alias = TRY(find_cron_alias(word));
     TRY(cron.parse_fields(alias.fields));
-    cron.portable_text_ = alias.portable;
     return cron;
   }
   TRY(cron.parse_fields(text));
@@ -134,12 +116,11 @@ Result<> Cron::parse_fields(std::string_view text) {
                 "a cron expression has five fields, such as \"30 4 * * mon\": minute, hour, day of the "
                 "month, month and day of the week");
   }
-  CronItemReader reader;
+  has_starred_day_ = words[kDay].starts_with('*') || words[kWeekday].starts_with('*');
   for (size_t field = 0; field < words.size(); ++field) {
     const CronRange& range = kCronRanges[field];
-    starred_[field] = words[field].starts_with('*');
     for (const std::string& item : std::vector<std::string>(absl::StrSplit(words[field], ','))) {
-      const std::optional<uint64_t> bits = reader.bits(item, field);
+      const std::optional<uint64_t> bits = cron_item_bits(item, field);
       if (!bits) {
         return fail(Code::Invalid,
                     fmt::format("\"{}\" is no {} of cron: use *, or numbers from {} to {}, with a step of {} at most",
@@ -149,24 +130,7 @@ Result<> Cron::parse_fields(std::string_view text) {
     }
   }
   if (has_bit(fields_[kWeekday], kLastSunday)) fields_[kWeekday] |= 1;
-  portable_text_ = text;
-  if (reader.is_portable()) return {};
-  portable_text_ = numeric_text(kMinute);
-  for (size_t field = kHour; field < fields_.size(); ++field) portable_text_ += " " + numeric_text(field);
   return {};
-}
-
-std::string Cron::numeric_text(size_t field) const {
-  const CronRange& range = kCronRanges[field];
-  if (starred_[field] && std::popcount(fields_[field]) == static_cast<int>(range.size())) return "*";
-  // A field for days keeps its star because of has_day(). This step names only the first day, as every star does.
-  const bool needs_star = starred_[field] && (field == kDay || field == kWeekday);
-  std::string text = needs_star ? fmt::format("*/{},", range.last) : "";
-  for (unsigned value = range.first; value <= range.last; ++value) {
-    if (has_bit(fields_[field], value)) text += fmt::format("{},", value);
-  }
-  text.pop_back();
-  return text;
 }
 
 bool Cron::names_every_hour() const {
@@ -180,7 +144,7 @@ bool Cron::has_day(int64_t day) const {
   const bool in_month = has_bit(fields_[kDay], static_cast<unsigned>(date.day()));
   const bool in_week = has_bit(fields_[kWeekday], std::chrono::weekday(point).c_encoding());
   // crontab(5): if both fields for days are restricted, a day has to match only one of them.
-  return starred_[kDay] || starred_[kWeekday] ? in_month && in_week : in_month || in_week;
+  return has_starred_day_ ? in_month && in_week : in_month || in_week;
 }
 
 std::optional<int64_t> Cron::search(int64_t minute) const {

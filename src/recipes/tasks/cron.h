@@ -2,10 +2,8 @@
 #pragma once
 
 #include <array>
-#include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <string>
 #include <string_view>
 
 #include "foundation/base/result.h"
@@ -21,23 +19,21 @@ class Cron {
   // Returns the first named minute from `minute` on. Minutes are counted from the start of 1970.
   int64_t first_from(int64_t minute) const { return search(minute).value(); }
   bool names_every_hour() const;
-  // An equivalent expression that every release reads (docs/internals/formats/tasks.md); the parsed text if it is one.
-  const std::string& portable_text() const { return portable_text_; }
+
+  // Compares the meaning, so "@daily" equals "0 0 * * *".
+  friend bool operator==(const Cron&, const Cron&) = default;
 
  private:
   Cron() = default;
-  // Sets fields_, starred_ and portable_text_. Errors: Invalid.
+  // Sets the members. Errors: Invalid.
   Result<> parse_fields(std::string_view text);
-  // Spells one field with numbers only.
-  std::string numeric_text(size_t field) const;
   // Whether the expression names the day, which is counted from the start of 1970.
   bool has_day(int64_t day) const;
   // As first_from(), but returns nothing if the expression names no existing date.
   std::optional<int64_t> search(int64_t minute) const;
 
   std::array<uint64_t, 5> fields_{};  // one bit for each minute, hour, day of the month, month and day of the week
-  std::array<bool, 5> starred_{};     // the field starts with "*"
-  std::string portable_text_;
+  bool has_starred_day_ = false;  // one of the two fields for days starts with "*"
 };
 
 }  // namespace witan::tasks

@@ -231,7 +231,7 @@ Result<Record> decode_record(std::string_view bytes) {
 std::string encode(const WorkerRecord& worker) {
   wire::JsonWriter out;
   out.open('{').field("format", kFormat).field("name", worker.name);
-  // Release 0.3 ignores a worker with more than kMaxTags in `tags`, and could then lead beside that worker.
+  // 0.6.0 reads the further tags from their own field.
   const auto more = worker.tags.begin() + static_cast<ptrdiff_t>(std::min(worker.tags.size(), kMaxTags));
   out.optional("tags", std::vector(worker.tags.begin(), more))
       .optional("more_tags", std::vector(more, worker.tags.end()));
@@ -261,9 +261,7 @@ Result<WorkerRecord> decode_worker(std::string_view bytes) {
 
 std::string encode(const ScheduleRecord& schedule) {
   wire::JsonWriter out;
-  const Timetable& timetable = schedule.timetable;
-  out.open('{').field("format", format_of(schedule)).field("when", timetable.portable_text());
-  if (timetable.text() != timetable.portable_text()) out.field("written", timetable.text());
+  out.open('{').field("format", format_of(schedule)).field("when", schedule.timetable.text());
   out.field("last_ms", schedule.last.ms).optional("next_ms", schedule.next.ms);
   if (schedule.overlap == Overlap::Skip) out.field("overlap", std::string_view("skip"));
   out.optional("last_task", schedule.last_task).optional("error", schedule.error);

@@ -59,7 +59,7 @@ TEST(TaskRecords, OnlySchedulesWithOptionsHaveTheSecondFormat) {
     EXPECT_EQ(decode_schedule(encode(schedule))->timetable.text(), when);
     return encode(schedule);
   };
-  EXPECT_EQ(stored("@midnight", Overlap::Allow), R"({"format":1,"when":"@daily","written":"@midnight","last_ms":0})");
+  EXPECT_EQ(stored("@midnight", Overlap::Allow), R"({"format":1,"when":"@midnight","last_ms":0})");
   EXPECT_EQ(stored("@daily", Overlap::Skip), R"({"format":2,"when":"@daily","last_ms":0,"overlap":"skip"})");
   EXPECT_EQ(stored("CRON_TZ=Japan @daily", Overlap::Allow),
             R"({"format":2,"when":"CRON_TZ=Japan @daily","last_ms":0})");

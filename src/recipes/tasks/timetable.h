@@ -29,8 +29,6 @@ class Timetable {
   static Result<Timetable> parse(std::string_view text);
 
   const std::string& text() const { return text_; }
-  // Equal for the spellings that differ only in what some release cannot read. Releases read no text with a zone.
-  const std::string& portable_text() const { return cron_ && zone_name_.empty() ? cron_->portable_text() : text_; }
   const std::string& zone_name() const { return zone_name_; }    // empty: UTC
   const std::string& expression() const { return expression_; }  // of cron, without the zone; empty for an interval
   milliseconds interval() const { return interval_; }            // 0 for cron
@@ -40,7 +38,10 @@ class Timetable {
   WallTime next(WallTime time, const Zone& zone = {}) const;
   WallTime latest(WallTime time, const Zone& zone = {}) const;
 
-  friend bool operator==(const Timetable& a, const Timetable& b) { return a.portable_text() == b.portable_text(); }
+  // Compares the meaning, and not the spelling.
+  friend bool operator==(const Timetable& a, const Timetable& b) {
+    return a.cron_ == b.cron_ && a.zone_name_ == b.zone_name_ && a.interval_ == b.interval_;
+  }
 
  private:
   Timetable() = default;

@@ -51,15 +51,16 @@ TEST(Timetable, NoTickLiesBetweenTheLatestAndTheNextOne) {
   }
 }
 
-TEST(Timetable, FurtherSpellingsAreStoredAsEveryReleaseReadsThem) {
-  const auto portable = [](const char* text) { return Timetable::parse(text).value().portable_text(); };
-  EXPECT_EQ(portable("@midnight"), "@daily");
-  EXPECT_EQ(portable(" @Annually "), "@yearly");
-  EXPECT_EQ(portable("*/60 */24 * * *"), "0 0 * * *");
-  EXPECT_EQ(portable("0 9 * January fri-sun"), "0 9 * 1 0,5,6,7");
-  EXPECT_EQ(portable("0 0 */10 * Monday"), "0 0 */31,1,11,21,31 * 1");
-  EXPECT_EQ(next_tick(portable("0 0 */10 * Monday")), next_tick("0 0 */10 * mon"));
-  EXPECT_EQ(portable("*/5  4 * * MON-fri"), "*/5  4 * * MON-fri");
+TEST(Timetable, SpellingsOfTheSameTimesAreEqual) {
+  const auto parsed = [](const char* text) { return Timetable::parse(text).value(); };
+  EXPECT_EQ(parsed("@midnight"), parsed("@daily"));
+  EXPECT_EQ(parsed(" @Annually "), parsed("0 0 1 1 *"));
+  EXPECT_EQ(parsed("*/60 */24 * * *"), parsed("0 0 * * *"));
+  EXPECT_EQ(parsed("0 9 * January fri-sun"), parsed("0 9 * 1 0,5,6,7"));
+  EXPECT_EQ(parsed("0 0 */10 * Monday"), parsed("0 0 */31,1,11,21,31 * 1"));
+  EXPECT_NE(parsed("0 0 */10 * mon"), parsed("0 0 1,11,21,31 * mon"));
+  EXPECT_NE(parsed("CRON_TZ=Japan @daily"), parsed("@daily"));
+  EXPECT_NE(parsed("@every 1h"), parsed("@every 2h"));
 }
 
 TEST(Timetable, RejectsWrongFieldsAndDatesThatNeverCome) {

@@ -136,7 +136,7 @@ void Committer::commit(WorkPtr work) {
     return work->done(fail(Code::OutOfRange, "the request reads or changes too many keys; split it"));
   }
   txn.despite_quota = work->despite_quota();
-  txn.despite_prefixes = work->despite_prefixes() && client_.view().feature_level >= store::kFeatureOfTenants;
+  txn.despite_prefixes = work->despite_prefixes();
   propose(std::move(work), std::move(txn), [this](WorkPtr committed, store::Revision revision) {
     committed->draft->set_revision(revision);
     for (const Lease lease : committed->draft->leases().revocations) revoke(lease);

@@ -211,7 +211,7 @@ TEST(Verdict, MemberThatLagsReportsNoOutageOfThePast) {
   }
 }
 
-TEST(Verdict, EarlierReleasesAreHealthyAndProveTheirLinksByPings) {
+TEST(Verdict, OnlyNewPingsProveALinkBeforeAStop) {
   const auto with_pongs = [](const std::string& count) {
     ClusterStatus cluster = with_clocks({0, 0, 0});
     read_metrics({.text = "\netcd_network_peer_round_trip_time_seconds_count{To=\"3\"} " + count}, cluster.members[1]);

@@ -33,7 +33,7 @@ int search_linked_part(const MemberGroup& group, int may_leave_out) {
   return static_cast<int>(group.size());
 }
 
-// etcd pings its peers too rarely, and the releases that report no feature level may not time their pings.
+// etcd pings its peers too rarely, and reports no feature level.
 bool pings_each_second(const MemberStatus& member) { return member.feature_level != 0; }
 
 }  // namespace

@@ -22,7 +22,7 @@ struct BrokenLinks {
 // The broken links within `group`. Two learners need no link.
 std::vector<BrokenLinks> broken_links(const MemberGroup& group);
 
-// The names of the members that have answered without the state of their links, as etcd and earlier releases do. Their
+// The names of the members that have answered without the state of their links, as etcd does. Their
 // links count as working.
 std::vector<std::string> members_with_unreported_links(const ClusterStatus& cluster);
 
@@ -31,7 +31,7 @@ std::vector<std::string> members_with_unreported_links(const ClusterStatus& clus
 int largest_linked_part(const MemberGroup& group);
 
 // Lets a link of `now` work only if the link has answered a ping since `before`. A connection looks open for some
-// seconds after its packets began to vanish, and earlier releases report only their pings.
+// seconds after its packets began to vanish.
 void require_new_pongs(const ClusterStatus& before, ClusterStatus& now);
 
 }  // namespace witan::health

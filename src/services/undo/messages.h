@@ -45,7 +45,6 @@ struct Location {
   Revision revision;
   int64_t time_ms = 0;  // of that revision; 0: unknown
   Revision current;
-  // Earlier releases do not send these two.
   std::optional<uint64_t> history{};  // see store::BackupRecord
   int64_t memory = 0;                 // of the present data, in bytes
   // Not 0 if a time was given, and stamps after that time were so far ahead of the clock. See ambiguous_time().
@@ -191,7 +190,7 @@ struct UndoPage {
   std::vector<Step> steps;
   std::optional<Cursor> next;
   std::vector<ParentNote> parents{};   // several pages can have the same note
-  std::optional<Forecast> forecast{};  // if the request had one; earlier releases send none
+  std::optional<Forecast> forecast{};  // if the request had one
 };
 
 // Both exist for the requests and answers above. Error: Invalid.

@@ -115,7 +115,7 @@ constexpr VisibilityRow kVisibilityRows[] = {
 
 std::string visibility_of(const Request& request, const Clearance& clearance, const View& view) {
   if (!clearance.enforced() && request.target.path.starts_with("/v1/kv/")) return kOnlyOpenEntries;
-  if (!clearance.enforced() || wants_rights_in_facts(request)) return clearance.digest();
+  if (!clearance.enforced()) return clearance.digest();
   for (const VisibilityRow& row : kVisibilityRows) {
     if (!request.target.path.starts_with(row.path)) continue;
     if (!clearance.limited()) return kNothingHidden;

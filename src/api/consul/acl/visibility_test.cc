@@ -76,7 +76,6 @@ TEST(Visibility, IsEqualOnlyForEqualBodies) {
   Rng rng(1);
   for (const std::string path : {"health/service/web",
                                  "health/service/WEB?witan-guard=header",
-                                 "health/service/web?witan-guard",
                                  "health/checks/web",
                                  "health/connect/web",
                                  "health/node/w",
@@ -109,7 +108,7 @@ TEST(Visibility, IsEqualOnlyForEqualBodies) {
       ASSERT_EQ(first->second, body) << path;
     }
     EXPECT_GT(bodies.size(), 2) << path;
-    EXPECT_EQ(bodies.size() < kCallers / 2, !path.ends_with("witan-guard")) << path << ": " << bodies.size();
+    EXPECT_LT(bodies.size(), kCallers / 2) << path;
   }
 }
 

@@ -222,22 +222,12 @@ Result<> check_lineage(const View& view, const wire::TextMap& primary) {
                           command_to_accept(primary)));
 }
 
-auth::Tables shared_tables(const auth::Tables& tables, SharedRoles roles) {
+auth::Tables shared_tables(const auth::Tables& tables) {
   auth::Tables shared{.revision = tables.revision, .policies = tables.policies};
-  for (const auth::Role& role : tables.roles) {
-    if (roles == SharedRoles::All || is_copied(role)) shared.roles.emplace_back(role).grants.clear();
-  }
+  for (const auth::Role& role : tables.roles) shared.roles.emplace_back(role).grants.clear();
   std::ranges::copy_if(tables.tokens, std::back_inserter(shared.tokens),
                        [](const auth::Token& one) { return !one.local; });
   return shared;
-}
-
-void omit_logins(auth::Tables& shared) {
-  for (auth::Role& role : shared.roles) role.links.templates.clear();
-  for (auth::Token& token : shared.tokens) {
-    token.links.templates.clear();
-    token.method.clear();
-  }
 }
 
 // Deleted tokens come first, so that no other difference delays a revocation. Role moves come next. The remaining

@@ -14,13 +14,8 @@
 
 namespace witan::api::consul {
 
-// The links of a role are its policies and identities. WithLinks is for a secondary datacenter of an earlier release,
-// which would copy a role without links but never delete the copy.
-enum class SharedRoles : uint8_t { WithLinks, All };
 // Returns the policies, the roles and the global tokens. Users, grants and settings stay in their cluster.
-auth::Tables shared_tables(const auth::Tables& tables, SharedRoles roles = SharedRoles::WithLinks);
-// Removes the fields that a datacenter below store::kFeatureOfLogins cannot read, so that it still learns of deletions.
-void omit_logins(auth::Tables& shared);
+auth::Tables shared_tables(const auth::Tables& tables);
 
 // Each of these functions adds one bounded step to `change`, and returns false if nothing is left to do.
 

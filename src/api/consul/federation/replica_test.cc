@@ -34,7 +34,7 @@ struct TableCopy : ::testing::Test {
     return 0;
   }
   size_t copy() {
-    const auth::Tables shared = shared_tables(primary, SharedRoles::All);
+    const auth::Tables shared = shared_tables(primary);
     return run([&](const auth::Tables& tables, auth::Change& change) {
       return plan_table_step(tables, shared, "dc2", change);
     });

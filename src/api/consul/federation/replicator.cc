@@ -34,9 +34,7 @@ class ReplicaWait final : public Wait {
  public:
   ReplicaWait(const Request& request, Context& context, Respond respond)
       : context_(context), credentials_(request.credentials), tables_version_(request.target.get("tables")),
-        keys_version_(request.target.get("keys")),
-        roles_(request.target.get("roles") == "all" ? SharedRoles::All : SharedRoles::WithLinks),
-        reads_logins_(request.target.get("logins") == "true"), respond_(std::move(respond)),
+        keys_version_(request.target.get("keys")), respond_(std::move(respond)),
         until_(context.loop.now() + kReplicaWait), timer_(context.loop) {
     // The secondary datacenter recognizes this one by the trust domain.
     Authority& authority = *context.authority;
@@ -49,8 +47,7 @@ class ReplicaWait final : public Wait {
     const auth::Tables& tables = context_.gate.access().judge().tables();
     // Two restores of one backup have the same cluster id, and may count up to the same revision of the tables.
     const auto last_jump = static_cast<uint64_t>(context_.member->view().skipped.spans.front().before.value);
-    return fmt::format("{:x}-{}{}", context_.member->cluster_id() ^ last_jump, tables.revision,
-                       reads_logins_ ? "-logins" : "");
+    return fmt::format("{:x}-{}", context_.member->cluster_id() ^ last_jump, tables.revision);
   }
   bool keys_differ() const { return changed_since(context_.live.view(), prefix_range(topic_of(kMesh)), keys_version_); }
 
@@ -73,9 +70,7 @@ class ReplicaWait final : public Wait {
     out.open('{').field("tables_version", tables_version()).field("keys_version", version_of(view));
     TablesPosition::of(context_).write(out);
     if (tables_version() != tables_version_) {
-      auth::Tables shared = shared_tables(judge.tables(), roles_);
-      if (!reads_logins_) omit_logins(shared);
-      const Blob bytes = judge.enabled() ? auth::encode(shared) : Blob();
+      const Blob bytes = judge.enabled() ? auth::encode(shared_tables(judge.tables())) : Blob();
       out.field("tables", absl::Base64Escape({bytes.data(), bytes.size()}));
     }
     if (!keys_differ()) return json_reply(out.close('}').take());
@@ -92,8 +87,6 @@ class ReplicaWait final : public Wait {
   const Credentials credentials_;
   const std::string tables_version_;
   const std::string keys_version_;
-  const SharedRoles roles_;
-  const bool reads_logins_;
   Respond respond_;
   Instant until_;
   env::Timer timer_;
@@ -151,13 +144,12 @@ void Replicator::fetch() {
   }
   hash_secrets();
   const std::string token = context_.gate.settings().replication_token;
+  // A primary datacenter of 0.6.0 shares all roles and logins only on request.
   Forwarded request{.datacenter = context_.live.view().options().primary(),
                     .path = std::string(kReplicaPath),
-                    .parameters = {{"tables", tables_version_}, {"keys", keys_version_}, {"roles", "all"}},
+                    .parameters = {{"tables", tables_version_}, {"keys", keys_version_}, {"roles", "all"}, {"logins", "true"}},
                     .headers = token_header(token),
                     .wait = kReplicaWait};
-  if (context_.member->view().feature_level >= store::kFeatureOfLogins)
-    request.parameters.emplace_back("logins", "true");
   request_ = send_to_datacenter(context_, std::move(request),
                                 [this, token](Result<Reply> reply) { on_fetched(token, std::move(reply)); });
 }
@@ -199,8 +191,6 @@ void Replicator::judge_refusal(const std::string& token, const Error& refusal) {
   const Receipt receipt = Receipt::stored_in(context_.live.view());
   if (!receipt.is_for(token)) return keep_copy(refusal);
   ask_primary(kPositionPath, [this, accepted = receipt.position, refusal](const Result<Reply>& reply) {
-    // An earlier release lacks the route, and cannot show a restore.
-    if (reply && reply->status == 404) return revoke_copy(refusal);
     if (!reply || reply->status != 200) return finish(refusal);
     if (TablesPosition::read(wire::JsonDocument(reply->head).root()).follows(accepted)) return revoke_copy(refusal);
     // The receipt is deleted, because the restored tables may reach its revision again.

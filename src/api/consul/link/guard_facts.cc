@@ -63,7 +63,7 @@ std::optional<GuardFacts> GuardFacts::read(const wire::Json& object, std::string
   const wire::Texts out = in["withdrawn"].texts();
   return GuardFacts{{listed.begin(), listed.end()},
                     {out.begin(), out.end()},
-                    in["rights"] ? in["rights"].text() : std::string(rights_header),
+                    std::string(rights_header),
                     in["sight"].text()};
 }
 
@@ -81,7 +81,6 @@ std::string guard_facts_field(const View& view, std::string_view service, const 
   for (const registry::Service& gone : view.deregistrations().of(service)) add(withdrawn, gone);
   wire::JsonWriter out;
   out.key(kGuardFacts).open('{').field("usable", usable).field("withdrawn", withdrawn);
-  if (clearance.enforced() && wants_rights_in_facts(request)) out.field("rights", clearance.rights->digest());
   out.field("sight", clearance.limited() ? sight_of(*clearance.rights, service) : std::string(kSeesAll));
   return out.close('}').take();
 }

@@ -13,7 +13,8 @@ namespace witan::api::consul {
 
 // The parameter that asks for the facts, and the field that has them.
 inline constexpr std::string_view kGuardFacts = "witan-guard";
-// With this value of the parameter, GuardFacts::rights is in a header, so that different callers can share the body.
+// GuardFacts::rights is in a header, so that different callers can share the body. A member of 0.6.0 does that only
+// for this value of the parameter.
 inline constexpr std::string_view kRightsInHeader = "header";
 inline constexpr std::string_view kRightsHeader = "X-Witan-Rights";
 // In place of a digest: the caller may read the service on every node.
@@ -28,14 +29,10 @@ struct GuardFacts {
   std::set<std::string> usable;     // also those that the request has filtered out
   std::set<std::string> withdrawn;  // deregistered, in maintenance, or failed
   std::string rights;               // a digest of all rights
-  // A digest of only the rights that filter this list, or kSeesAll. Empty from a member of an earlier release.
+  // A digest of only the rights that filter this list, or kSeesAll.
   std::string sight{};
 };
 
-// True for a guarded list of an agent up to 0.4.0.
-inline bool wants_rights_in_facts(const Request& request) {
-  return request.target.has(kGuardFacts) && request.target.get(kGuardFacts) != kRightsInHeader;
-}
 // Returns GuardFacts::sight.
 std::string sight_of(const auth::Rights& rights, std::string_view service);
 // Returns the field as a part of an object: "witan-guard":{...}.

@@ -29,7 +29,7 @@ uint64_t digest_of(registry::Service service) {
   return digest_of_value(encode(service));
 }
 
-// A member of release 0.4 drops `agent_deregister_after`, and its digest must match that of a newer agent.
+// The digest omits `agent_deregister_after`, so that it matches the digest of members and agents of 0.6.0.
 uint64_t digest_of(const registry::Check& check) {
   registry::Check portable = check;
   portable.agent_deregister_after = {};

@@ -140,12 +140,6 @@ Result<> find_secrets(const Context& context, RestoreJob& job) {
     if (record.kind == ArchiveRecord::Kind::Authority) job.authority = &record;
     if (record.kind == ArchiveRecord::Kind::Access) job.access = auth::decode_tables(record.value);
   }
-  if ((job.authority != nullptr || job.access) && context.member->view().feature_level < store::kFeatureOfAccess) {
-    return fail(Code::Refused, "the snapshot has tokens or an authority, which need feature level 6");
-  }
-  if (job.access && uses_logins(*job.access) && context.member->view().feature_level < store::kFeatureOfLogins) {
-    return fail(Code::Refused, "the snapshot has auth methods or templated policies, which need feature level 10");
-  }
   if (job.authority != nullptr)
     TRY(signer_from_snapshot(job.authority->attributes, {"trial", context.live.view().options().mesh.secrets}));
   return {};
@@ -215,7 +209,7 @@ void continue_restore(Context& context, const std::shared_ptr<RestoreJob>& job, 
 void raise_and_restore(Context& context, const std::shared_ptr<RestoreJob>& job, Respond respond) {
   const store::Revision saved(static_cast<int64_t>(std::min<uint64_t>(job->reader.meta().index, INT64_MAX)));
   const bool raises =
-      saved > context.live.view().revision() && context.member->view().feature_level >= store::kFeatureOfRestores;
+      saved > context.live.view().revision();
   // An attempt that stopped half-way has raised the revision, but not yet the indexes of all entries.
   const bool was_raised = context.member->view().skipped.contains(saved);
   job->restoration.emplace(job->reader.records(), raises || was_raised ? saved : store::Revision(0));

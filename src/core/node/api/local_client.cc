@@ -125,7 +125,7 @@ bool LocalClient::may_write(const Caller& caller, auth::Resource resource) const
 
 Blob LocalClient::encode(const Caller& caller, const store::Body& body) {
   if (caller.tried != nullptr) ask(&QueryPort::try_command, *caller.tried, encode_for({}, body));
-  return encode_for(caller, body, view_.feature_level);
+  return encode_for(caller, body);
 }
 
 void LocalClient::note_missing(const auth::TriedCaller& caller, const auth::MissingRight& missing) {

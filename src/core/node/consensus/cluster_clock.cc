@@ -54,7 +54,7 @@ void ClusterClock::heard(MemberId member, WallTime clock, Instant now, WallTime 
   if (found == readings_.end()) return;
   Reading& reading = found->second;
   reading.heard = now;
-  if (clock.ms <= 0) return;  // older versions do not send their clock
+  if (clock.ms <= 0) return;  // such a clock cannot be sent
   if (reading.known && now - reading.window >= kWindow) warn_of_difference(member, reading, now, own);
   reading.add(clock.ms - to_ms(now), now);
 }

@@ -295,14 +295,9 @@ void Consensus::on_call(MemberId from, peer::Call call, peer::Responder respond)
 // The clock is read before the message, because a vote may make this member leader, which then must know the clocks of
 // a majority.
 void Consensus::on_message(raft::Envelope envelope) {
-  if (wrong_release_) return;
-  if (auto checked = MemberLevels::check_release(envelope, options_.written_at); !checked) {
-    wrong_release_ = true;
-    return state_.post(&StatePort::fatal, std::move(checked.error()));
-  }
   clock_.heard(envelope.from, envelope.clock, loop_.now(), loop_.wall());
   if (envelope.report.knows_clocks) clock_.heard_error(envelope.clock, envelope.report.clock_error_ms, loop_.now());
-  const raft::Levels levels = MemberLevels::of_sender(envelope);
+  const raft::Levels levels = envelope.levels;
   levels_.heard(envelope.from, levels.limit, loop_.now());
   // Posted before the entries that this message commits, so that they are applied as the sender applies them.
   if (levels.first > first_level_heard_) {

@@ -77,7 +77,6 @@ struct ConsensusOptions {
   std::vector<peer::PeerRecord> known_peers;  // members that a joining member connects to while it has no configuration
   WallTime newest_stamp;                      // in this member's state at the start (core C4)
   raft::Levels levels;                        // of this member at the start (core C5)
-  uint32_t written_at = 0;                    // Options::written_at, unless a mark states the level of the log
   Observer* observer = nullptr;
   FinderOptions finder;
   bool leaves_when_slow = true;
@@ -223,7 +222,6 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
   std::optional<VoteGate> gate_;        // likewise
   std::optional<SeedWatch> seeds_;      // likewise
 
-  bool wrong_release_ = false;       // see MemberLevels::check_release(); all messages are dropped
   bool peers_await_commit_ = false;  // the peers were given a configuration that is not committed yet
   Task when_removed_;
   Function<void(peer::Responder)> reporter_;

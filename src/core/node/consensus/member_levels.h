@@ -12,20 +12,14 @@ namespace witan::node {
 
 class MemberLevels {
  public:
-  // A report counts for the time `validity`, because a member may restart with an older program.
+  // A report counts for the time `validity`, because a member may restart with the previous release.
   MemberLevels(MemberId self, uint32_t own_limit, Duration validity)
       : self_(self), own_limit_(own_limit), validity_(validity) {}
 
-  // The levels of the sender of a message. Recognizes the two releases that report none.
-  static raft::Levels of_sender(const raft::Envelope& envelope);
-
-  // Error: Invalid, if the sender runs a release whose level is not `written_at` (Options::written_at). This member may
-  // then have replayed its log by the wrong rules, and must not take part.
-  static Result<> check_release(const raft::Envelope& envelope, uint32_t written_at);
-
   void heard(MemberId from, uint32_t limit, Instant now) { reports_[from] = {.limit = limit, .at = now}; }
   // Requires that this member is the leader, because only the leader receives messages from all members. Learners
-  // count. A member that has never run does not count, so that a new cluster does not wait for its last founder.
+  // count. A member that has never run does not count, so that a new cluster does not wait for its last founder. A
+  // silent member counts with store::kMinFeatureLevel, because the handshake admits no program without that level.
   CommonLevel common(const raft::Configuration& configuration, Instant now) const;
 
  private:

@@ -28,7 +28,7 @@ void RecordPublisher::try_again() {
   // once.
   Duration pause = milliseconds(50);
   const bool address_recorded = is_address_recorded();
-  if (!is_published() || (!address_recorded && old_leader_ != driver_.status().term)) {
+  if (!is_published() || !address_recorded) {
     send(address_recorded);
   } else {
     const bool has_wishes = are_wishes_recorded();
@@ -36,7 +36,7 @@ void RecordPublisher::try_again() {
       send(address_recorded);
       pause = seconds(1);
     }
-    if (address_recorded && has_wishes) record_.reset();
+    if (has_wishes) record_.reset();
     if (done_) std::exchange(done_, Task())();
     if (!record_) return;
   }
@@ -58,9 +58,7 @@ void RecordPublisher::send(bool address_recorded) {
     if (status.ready_to_serve) membership_.record(driver_.self(), *record_, [](Result<>) {});
   } else if (status.leader != kNoMember) {
     calls_.call_leader(CallKind::Publish, peer::Priority::Control, encode(*record_), timeout,
-                       [this, term = status.term](Result<Blob> reply) {
-                         if (reply && reply->size() == 0) old_leader_ = term;  // this version replies with an index
-                       });
+                       [](Result<Blob>) {});
   } else if (!address_recorded) {
     // The leader may have moved, too. Any member that knows the leader relays the record.
     for (const raft::Member& member : driver_.raft().configuration().members) {

@@ -19,8 +19,7 @@ class RecordPublisher {
       : driver_(driver), calls_(calls), membership_(membership) {}
   ~RecordPublisher();
 
-  // Runs `done` when the committed configuration contains the record. Under a leader of an older version,
-  // `done` does not wait for a new peer address, which is published when a leader can record it.
+  // Runs `done` when the committed configuration contains the record.
   void publish(MemberRecord self, Task done);
   // Publishes the record of a member with a cluster file again, if the configuration has another address. A member that
   // returns to an earlier address finds that address in its own log, and learns of the last one only from the leader.
@@ -32,7 +31,7 @@ class RecordPublisher {
   void stay_spare();
   void send(bool address_recorded);
   bool is_published() const;  // apart from the peer address
-  // Requires is_published(). The start does not wait for the wishes, because a leader of an earlier release drops them.
+  // Requires is_published(). The start does not wait for the wishes.
   bool are_wishes_recorded() const;
   bool is_address_recorded() const;
 
@@ -42,7 +41,6 @@ class RecordPublisher {
   std::optional<MemberRecord> record_;  // set until it is published
   MemberRecord own_;
   Task done_;
-  std::optional<raft::Term> old_leader_;  // a term whose leader does not record peer addresses
   env::TimerId timer_ = 0;
 };
 

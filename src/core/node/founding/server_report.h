@@ -54,11 +54,11 @@ struct ServerReport {
   MemberId id{};
   std::vector<ReportedMember> members{};
   bool caller_is_removed = false;
-  std::optional<Lineage> lineage{};    // nullopt: no member, or a release before 0.5.0, which also omits the rest
+  std::optional<Lineage> lineage{};    // nullopt: no member, or a cluster that cannot report one, nor the rest
   std::optional<ServedSpan> served{};  // nullopt: the process has known no leader yet
   std::string original{};              // the address of another process of the starting member that has asked
 
-  // For the report of a member: its release is older than 0.5.0.
+  // For the report of a member. Such a cluster cannot be joined, but it still prevents the start of a second cluster.
   bool is_before_lineages() const { return !lineage; }
   bool serves() const { return served && served->last_ago_ms == 0; }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
@@ -12,6 +13,7 @@
 
 #include "core/node/membership.h"
 #include "core/node/standing.h"
+#include "core/store/feature_level.h"
 #include "foundation/base/check.h"
 #include "foundation/base/printable.h"
 
@@ -46,6 +48,15 @@ std::string advice_for_predecessor(const Options& options, Identity identity, co
       successor.cluster_id);
 }
 
+Error rejected_upgrade(const Options& options, const std::string& earlier_member) {
+  return {Code::Refused,
+          fmt::format("the data in {0} is below feature level {1}, and the member at {2} runs an earlier release, so a "
+                      "rolling upgrade is not possible; nothing was changed. Either start the previous program again, "
+                      "and bring all members to level {1} with 0.6.0 and without --max-feature-level, or stop all "
+                      "members before you start this program",
+                      options.data_dir, store::kMinFeatureLevel, earlier_member)};
+}
+
 }  // namespace
 
 StartCheck::StartCheck(Parts parts, Function<void(const std::string&)> on_wait, Function<void(Result<>)> done)
@@ -54,6 +65,7 @@ StartCheck::StartCheck(Parts parts, Function<void(const std::string&)> on_wait, 
     if (member.id == parts_.identity.member) recorded_ = recorded_addresses(member);
     all_recorded_.merge(recorded_addresses(member));
   }
+  parts_.peers.on_callee(std::bind_front(&StartCheck::on_callee, this));
   if (parts_.finder.yields && parts_.identity.successor) succession_.recall(*parts_.identity.successor);
   timer_.start(Duration::zero(), [this] {
     const uint64_t cleared = parts_.options.cleared_copy_mark;
@@ -84,6 +96,12 @@ void StartCheck::ask() {
   inquiry_.emplace(parts_.finder, parts_.environment.loop, parts_.peers, std::move(question), [this] {
     if (knows_enough()) timer_.start(Duration::zero(), [this] { end_round(); });
   });
+}
+
+// The previous release counts too, because it does not raise the level while a member is absent or limits the level.
+void StartCheck::on_callee(const env::Address& address, const peer::Hello& hello) {
+  const bool is_fellow = hello.cluster_id == parts_.identity.cluster_id;
+  if (is_fellow && hello.feature_level <= store::kMinFeatureLevel) earlier_member_ = address.text();
 }
 
 // An ordinary restart need not wait for dead machines or for DNS: a serving member has looked for an original, and
@@ -118,6 +136,10 @@ std::string StartCheck::find_original() const {
 bool StartCheck::is_copy_of(const std::string& original) const { return has_moved() || recorded_.contains(original); }
 
 void StartCheck::end_round() {
+  if (parts_.is_below_min_level && !earlier_member_.empty()) {
+    inquiry_.reset();
+    return done_(rejected_upgrade(parts_.options, earlier_member_));
+  }
   const std::string original = find_original();
   succession_.consider(*inquiry_, parts_.members);
   inquiry_.reset();

@@ -7,6 +7,8 @@
 //   end of that process.
 // * A successor has replaced the cluster (core M20). The directory stores that finding, because the successor may be
 //   down at the next start.
+//
+// The check fails if the data is below the minimum feature level while a member of an earlier release runs (core C5d).
 #pragma once
 
 #include <cstdint>
@@ -33,6 +35,7 @@ class StartCheck {
     raft::Configuration members;  // at the start
     uint64_t incarnation = 0;
     bool has_run = false;  // the member has seen an election, so its first start is over
+    bool is_below_min_level = false;  // neither the snapshot nor the log has store::kMinFeatureLevel
   };
 
   // As Node::check_start().
@@ -47,6 +50,7 @@ class StartCheck {
  private:
   void begin();
   void ask();
+  void on_callee(const env::Address& address, const peer::Hello& hello);
   // True if further answers of the round cannot matter.
   bool knows_enough() const;
   // The address of another process of this member; empty if no answer has shown one.
@@ -66,6 +70,7 @@ class StartCheck {
   Succession succession_{parts_.finder, parts_.environment.loop.now()};
   std::optional<Inquiry> inquiry_;
   env::Timer timer_{parts_.environment.loop};
+  std::string earlier_member_;  // the address of a running member of an earlier release; empty: none has answered
   std::string reason_;
   Instant logged_;
 };

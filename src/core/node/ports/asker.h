@@ -19,13 +19,12 @@
 
 namespace witan::node {
 
-// `level` is the feature level of the state. Only a command that opens or attaches a lease depends on the level.
-inline Blob encode_for(const Caller& caller, const store::Body& body, uint32_t level = 0) {
+inline Blob encode_for(const Caller& caller, const store::Body& body) {
   const bool sets_holder = std::holds_alternative<store::LeaseGrant>(body) ||
                            std::holds_alternative<store::SessionOpen>(body) ||
                            std::holds_alternative<store::SessionAttach>(body);
   std::string_view remote;
-  if (sets_holder && level >= store::kFeatureOfHolders)
+  if (sets_holder)
     remote = caller.remote.substr(0, store::LeaseHolder::kMaxAddress);
   return store::encode(store::Command{.header = {.session = caller.session,
                                                  .attach_generation = caller.generation,

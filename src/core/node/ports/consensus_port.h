@@ -20,8 +20,9 @@ namespace witan::node {
 
 // The highest level that all members accept, and a member that accepts no higher one.
 struct CommonLevel {
-  uint32_t level = 0;  // 0: `member` has not been heard recently, so its program is unknown
+  uint32_t level = 0;
   MemberId member;
+  bool is_silent = false;  // `member` has not been heard recently, so its program is unknown
   friend bool operator==(const CommonLevel&, const CommonLevel&) = default;
 };
 

@@ -40,7 +40,7 @@ void LevelRaiser::propose(const CommonLevel& common) {
     return report_obstacle(common);
   }
   // A mark of the present level precedes every rise, because the first mark that a member finds must state the level of
-  // the entries before it. Earlier marks are not enough, because the snapshots of older programs drop them.
+  // the entries before it. Earlier marks are not enough, because the snapshots of the lowest levels omit them.
   const uint32_t level = stated_ ? common.level : store.level();
   consensus_->post(&ConsensusPort::propose_in, term_, store::encode_mark(level),
                    [this, term = term_](const raft::ProposeResult& appended) {
@@ -51,7 +51,7 @@ void LevelRaiser::propose(const CommonLevel& common) {
 void LevelRaiser::report_obstacle(const CommonLevel& common) {
   if (std::exchange(reported_, common) == common) return;
   logger_.info("the feature level stays at {}, because member {} {}", store_().level(), common.member,
-               common.level == 0 ? "has not answered recently" : "runs an older program or has --max-feature-level");
+               common.is_silent ? "has not answered recently" : "runs the previous release or has --max-feature-level");
 }
 
 }  // namespace witan::node

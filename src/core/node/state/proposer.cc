@@ -1,5 +1,6 @@
 #include "core/node/state/proposer.h"
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 
@@ -24,7 +25,9 @@ void Proposer::propose(ClientId client, const Arrival& arrival, ProposalRequest&
     NotApplied why = abandoned();
     return refuse(client, std::move(request), why.refusal, std::move(why.message));
   }
-  if (const uint32_t needed = store::needed_level(request.command.view()); needed > parts_.store->level()) {
+  // A proposal waits for the minimum level.
+  const uint32_t level = std::max(parts_.store->level(), store::kMinFeatureLevel);
+  if (const uint32_t needed = store::needed_level(request.command.view()); needed > level) {
     return refuse(client, std::move(request), Refusal::Other,
                   fmt::format("the request needs feature level {}, and the cluster has level {}: upgrade "
                               "all members and start them without --max-feature-level",
@@ -94,7 +97,7 @@ void Proposer::send() {
   while (const auto turn = turns_.next(now)) begin_turn(turn->first, turn->second);
   memory_.resize(pending_bytes_);
   if (batch_.empty()) return;
-  if (awaits_first_rise()) return hold_batch();
+  if (awaits_min_level()) return hold_batch();
   consensus_->post(&ConsensusPort::propose, std::exchange(batch_, {}));
 }
 
@@ -105,19 +108,12 @@ void Proposer::hold_batch() {
     if (proposal.order_epoch == 0) {
       pending_.hold(std::move(proposal));
     } else {
-      resolve(proposal.request, NotApplied{Refusal::NoLeader, "the new cluster is starting"});
+      resolve(proposal.request, NotApplied{Refusal::NoLeader, "the cluster is raising its feature level"});
     }
   }
 }
 
-bool Proposer::awaits_first_rise() const {
-  const store::Store& store = *parts_.store;
-  // A cluster that has written a key is not new, and its upgrade must not pause its clients.
-  if (store.level() >= store::kFeatureOfFreshIds || store.revision() > store::Revision(1)) return false;
-  // The wait has a limit, because a member prevents the rise if it is silent, is older, or has --max-feature-level.
-  const Duration waited = has_leader_ ? parts_.loop.now() - leader_since_ : Duration::zero();
-  return waited < options_.first_rise;
-}
+bool Proposer::awaits_min_level() const { return parts_.store->level() < store::kMinFeatureLevel; }
 
 bool Proposer::hold_read(ClientId client, ReadRequest& read) {
   PendingProposals::PendingProposal* const before = pending_.find(client, read.after);
@@ -257,7 +253,7 @@ void Proposer::on_raft_status(const raft::Status& before, const raft::Status& no
 
 void Proposer::send_held() {
   for (const uint64_t request : pending_.take_abandoned()) resolve(request, abandoned());
-  if (!has_leader_ || awaits_first_rise()) return;
+  if (!has_leader_ || awaits_min_level()) return;
   std::vector<Proposal> held = pending_.take_held();
   if (!held.empty()) consensus_->post(&ConsensusPort::propose, std::move(held));
 }

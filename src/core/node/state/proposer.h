@@ -31,7 +31,6 @@ class Proposer final : public ProposalOutcomes {
     MemberId self;
     uint64_t incarnation = 0;  // of this process
     Duration timeout;
-    Duration first_rise;     // the longest wait of awaits_first_rise(), counted from the election of a leader
     size_t max_pending = 0;  // further proposals are refused
     env::MemoryBudget memory;
   };
@@ -90,9 +89,8 @@ class Proposer final : public ProposalOutcomes {
   // Fails all waiting proposals, and refuses later ones.
   void stop();
 
-  // True while a new cluster is expected to reach kFeatureOfFreshIds. Proposals are treated as if there were no leader,
-  // because an earlier grant would get the id of a lease of a former cluster (core L1a).
-  bool awaits_first_rise() const;
+  // True below store::kMinFeatureLevel. Proposals are then treated as if there were no leader (core C5d).
+  bool awaits_min_level() const;
 
   Instant leader_since() const { return leader_since_; }  // see View
   size_t pending() const { return pending_.size(); }

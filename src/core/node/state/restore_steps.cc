@@ -48,14 +48,6 @@ void RestoreSteps::applied(const store::RestoreStep& step, const store::Store& s
   }
 }
 
-bool RestoreSteps::awaits_jump(const store::Store& store) const {
-  if (!store.restore().plan.owes_jump()) return false;
-  // The state of an older release needs a rise of its level first, which takes a few messages. A member that is absent
-  // or has --max-feature-level prevents the rise. The cluster then serves, as that release did, and its first write
-  // cancels the jump.
-  return store.level() >= store::kFeatureOfRestores || time_with_leader() < 2 * election_;
-}
-
 std::optional<Duration> RestoreSteps::hold_left(const store::Store& store) const {
   const store::RestorePlan& plan = store.restore().plan;
   if (!plan.holds_writes()) return std::nullopt;

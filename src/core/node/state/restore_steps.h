@@ -20,8 +20,8 @@ namespace witan::node {
 
 class RestoreSteps {
  public:
-  RestoreSteps(env::Loop& loop, Duration election, ProposeAsLeader propose, Logger logger)
-      : loop_(loop), election_(election), propose_(std::move(propose)), logger_(std::move(logger)) {}
+  RestoreSteps(env::Loop& loop, ProposeAsLeader propose, Logger logger)
+      : loop_(loop), propose_(std::move(propose)), logger_(std::move(logger)) {}
 
   // This member knows a leader. The first call starts the time of the hold.
   void leader_known(const store::Store& store);
@@ -33,8 +33,6 @@ class RestoreSteps {
   // `store` is the state after `step`.
   void applied(const store::RestoreStep& step, const store::Store& store);
 
-  // True while a write could get a revision that an earlier attempt at this restore has issued.
-  bool awaits_jump(const store::Store& store) const;
   // The rest of the hold by this member's clock; zero while the leases are being ended; nullopt: writes are not held.
   std::optional<Duration> hold_left(const store::Store& store) const;
 
@@ -44,7 +42,6 @@ class RestoreSteps {
   Duration time_with_leader() const { return first_leader_ ? loop_.now() - *first_leader_ : Duration::zero(); }
 
   env::Loop& loop_;
-  const Duration election_;
   ProposeAsLeader propose_;
   Logger logger_;
   Role role_ = Role::Follower;

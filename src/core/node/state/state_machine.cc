@@ -28,7 +28,6 @@ StateMachine::StateMachine(StateMachineOptions options, std::unique_ptr<store::S
           {.self = options_.self,
            .incarnation = options_.incarnation,
            .timeout = options_.request_timeout,
-           .first_rise = options_.max_feature_level >= store::kFeatureOfFreshIds ? 2 * options_.election : Duration(),
            .max_pending = options_.max_pending,
            .memory = options_.memory},
           {loop, store_, subscribers_, lease_ends_, times_,
@@ -272,7 +271,7 @@ void StateMachine::submit(ClientId client, Instant sent, std::vector<Submission>
   arrival_ = {sent, loop_.now()};
   for (Submission& submission : submissions) {
     if (auto* proposal = std::get_if<ProposalRequest>(&submission)) {
-      if (restore_steps_.awaits_jump(*store_)) {
+      if (awaits_jump()) {
         const NotApplied why{Refusal::NoLeader, "the first leader after the restore has not raised the revision yet"};
         subscribers_.deliver(client, ProposalReply{std::move(proposal->done), why});
         continue;
@@ -314,6 +313,7 @@ void StateMachine::tick() {
   stamp_lead_ = stamp_lead_.with(store_->largest_stamp(), options_.time.now(loop_));
   report_ready();
   level_raiser_.run();
+  warn_of_low_level();
   expire_requests();
   subscribers_.report_gaps();
   subscribers_.end_old_page();
@@ -451,12 +451,23 @@ void StateMachine::check_ready() {
 // A leader completes a rise of the level first, so that its first clients can use all features.
 void StateMachine::report_ready() {
   const bool rising = raft_status_.role == raft::Role::Leader && (!level_raiser_.leading() || level_raiser_.busy());
-  if (!ready_ || !caught_up_ || rising || proposer_.awaits_first_rise() || restore_steps_.awaits_jump(*store_)) return;
+  if (!ready_ || !caught_up_ || rising || proposer_.awaits_min_level() || awaits_jump()) return;
   if (store_->level() > options_.max_feature_level) {
     logger_.warn("the feature level is {} and never falls: --max-feature-level {} only prevents a further rise",
                  store_->level(), options_.max_feature_level);
   }
   std::exchange(ready_, Task())();
+}
+
+// The rise to the minimum level takes a few messages, unless a member of the previous release prevents it.
+void StateMachine::warn_of_low_level() {
+  const bool has_waited = caught_up_ && loop_.now() - proposer_.leader_since() > 2 * options_.election;
+  if (!proposer_.awaits_min_level() || !has_waited || raft_status_.leader == kNoMember) return;
+  if (std::exchange(low_level_warned_in_, raft_status_.term) == raft_status_.term) return;
+  logger_.warn(
+      "this member accepts no writes, because the cluster is below feature level {}: start all members, and remove "
+      "--max-feature-level from them",
+      store::kMinFeatureLevel);
 }
 
 void StateMachine::on_call(MemberId from, peer::Call call, peer::Responder respond) {

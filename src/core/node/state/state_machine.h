@@ -174,7 +174,10 @@ class StateMachine final : public StatePort, public RequestPort {
   // The leader, the members, and what clients learn of them.
   void begin_leading();
   void check_ready();
+  // True while a write could get a revision that an earlier attempt at this restore has issued.
+  bool awaits_jump() const { return store_->restore().plan.owes_jump(); }
   void report_ready();
+  void warn_of_low_level();
   void announce_view() { subscribers_.deliver_to_all(view()); }
   void announce_session(const SessionNews& news);
   void announce_sessions_since(const store::Store& before);
@@ -235,7 +238,8 @@ class StateMachine final : public StatePort, public RequestPort {
   DigestChecker digest_checker_;
   Upkeep upkeep_;
   LevelRaiser level_raiser_{options_.max_feature_level, logger_};
-  RestoreSteps restore_steps_{loop_, options_.election, leader_proposer(), logger_};
+  raft::Term low_level_warned_in_;
+  RestoreSteps restore_steps_{loop_, leader_proposer(), logger_};
   SnapshotTrigger snapshot_trigger_;
   bool compacting_ = false;  // the data that compactions have hidden is being freed
 

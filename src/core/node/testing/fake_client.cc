@@ -66,7 +66,7 @@ void FakeClient::deliver(store::ChangeBatchPtr batch) {
 
 store::Reply FakeClient::apply(const store::Body& body, const Caller& caller) {
   // Encodes and decodes the command as on the wire, so that the store uses the bytes and not the views of the request.
-  Blob bytes = encode_for(caller, body, store_.level());
+  Blob bytes = encode_for(caller, body);
   store::set_stamp(bytes, loop_.wall());
   store::set_origin(bytes, {.member = member_id()});
   auto command = store::decode(bytes.view());

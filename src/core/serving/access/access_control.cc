@@ -136,11 +136,6 @@ Result<> AccessControl::start_trial(auth::Change& change) {
   if (settings.enabled) {
     return fail(Code::Refused, "access control is on, and a trial would deny nothing; run `witan auth disable` first");
   }
-  if (const uint32_t level = client_.view().feature_level; level < store::kFeatureOfTrial) {
-    return fail(Code::Refused, fmt::format("a trial needs feature level {}, and the cluster has level {}: upgrade all "
-                                           "members and start them without --max-feature-level",
-                                           store::kFeatureOfTrial, level));
-  }
   settings.trial = true;
   if (settings.secret.empty()) settings.secret = new_secret(kSecretBytes);
   return {};

@@ -37,7 +37,7 @@ struct IssuedUser {
   std::vector<std::string> roles;  // are added to those that the user has
   std::string password{};          // random; empty: the user exists, and keeps its credentials
   std::string token{};             // with a password: the accessor of the user's token, if any
-  bool only_new = false;           // the call fails if the user exists; members up to 0.5.0 ignore that
+  bool only_new = false;           // the call fails if the user exists
   bool keeps_previous = false;     // with a password: the replaced credentials stay valid
   std::string previous_token{};    // the accessor of the token among them, if any
   bool revokes_previous = false;   // ends the credentials that an earlier call has kept
@@ -45,8 +45,8 @@ struct IssuedUser {
 
 // The support for AuthCalls::issue(), and the issued credentials of one user.
 struct IssueState {
-  bool can_issue = false;      // false on etcd, and below store::kFeatureOfGrants
-  uint32_t feature_level = 0;  // this field and the next two are zero for members up to 0.6.0
+  bool can_issue = false;      // false on etcd
+  uint32_t feature_level = 0;  // this field and the next two are zero for members of 0.6.0
   bool has_token = false;      // the user has got a token, which may have been deleted since
   bool has_previous = false;   // a renewal has kept the previous credentials, and they are still valid
 };

@@ -98,10 +98,6 @@ int change_quota(const Client& client, const ClientCommand& command, const std::
   } else {
     fail_with(command, "change the quota", error);
   }
-  if (error.code == Code::Invalid && quota.limits_memory()) {
-    print_error(
-        "witan: a member that is too old for --memory gives this answer, too; `witan status` shows the versions");
-  }
   return error.code == Code::NotFound ? kMissing : kError;
 }
 

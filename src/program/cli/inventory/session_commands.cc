@@ -63,7 +63,7 @@ Result<> result_of_console(const ServerReply& reply) {
   if (status->second == "200" && document.root()["revision"]) return {};
   const std::string error = document.root()["error"].text();
   if (error.empty() || error.contains("no such call")) {
-    return fail(Code::Refused, "only a member of Witan 0.3.0 or later with --console true ends such a session");
+    return fail(Code::Refused, "only a member of Witan with --console true ends such a session");
   }
   if (status->second == "404") return fail(Code::NotFound, "it has ended already, or the id is wrong");
   return fail(status->second == "504" ? Code::Unknown : Code::Refused, error);

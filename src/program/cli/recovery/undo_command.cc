@@ -164,7 +164,7 @@ class UndoRun {
     undo::UndoRequest request = request_;
     request.forecast.emplace();
     Result<> done = undo::send_in_key_order(request, sender(tally));
-    forecast_ = std::move(request.forecast);
+    forecast_ = std::move(request.forecast).value_or(undo::Forecast());
     last_page_ = request.cursor.key;
     progress_.clear();
     expected_ = tally.writes();
@@ -174,13 +174,8 @@ class UndoRun {
   // Follows preview(). Prints what the user should know before the question.
   Result<> judge() const {
     TRY(check_named_cluster());
-    if (!forecast_) {
-      if (!last_page_.empty())
-        print_error("witan: warning: a member is too old to tell whether the whole undo fits the quotas");
-      return {};
-    }
-    TRY(undo::judge(*forecast_));
-    if (!forecast_->drops_history) return {};
+    TRY(undo::judge(forecast_));
+    if (!forecast_.drops_history) return {};
     if (has_recipes_)
       return fail(
           Code::Exhausted,
@@ -190,12 +185,12 @@ class UndoRun {
   }
 
   // Takes that backup before the first write, because a failure would otherwise stop the undo half way.
-  Result<> secure_source() { return forecast_ && forecast_->drops_history ? rescue_history() : Result<>(); }
+  Result<> secure_source() { return forecast_.drops_history ? rescue_history() : Result<>(); }
 
   Result<> apply(UndoTally& tally) {
     request_.applies = true;
     // If the forecast has shown that a long undo fits, then its last page may be divided, too.
-    const std::string undivided = forecast_ && !last_page_.empty() ? last_page_ + '\0' : last_page_;
+    const std::string undivided = !last_page_.empty() ? last_page_ + '\0' : last_page_;
     Result<> done = undo::send_within_quotas(request_, undivided, sender(tally));
     if (done) done = run_turns(tally);
     if (done && !rescue_file_.empty()) (void)os::Disk().remove(rescue_file_);
@@ -331,7 +326,7 @@ class UndoRun {
   std::unique_ptr<store::Store> backup_;
   uint64_t backup_cluster_ = 0;  // as in BackupState
   undo::UndoRequest request_;
-  std::optional<undo::Forecast> forecast_;  // none: a member of an earlier release has planned a page
+  undo::Forecast forecast_;
   size_t expected_ = 0;                     // the writes in the preview
   std::string last_page_;                   // the cursor of the last page in the preview
   bool has_recipes_ = false;                // the plan restores a deleted recipe

@@ -202,26 +202,23 @@ class GrantPlanner {
     return {};
   }
 
-  // Older members store these rights, but do not honour them.
+  // Members of 0.6.0 store these rights, but do not honour them. etcd has no call to issue credentials.
   Result<> check_feature_level() const {
     const GrantedRights& rights = request_.rights;
     const bool reads_status = std::ranges::contains(rights.keys, auth::kCheckStatusRight, &KeyGrant::key);
-    struct Feature {
-      bool is_used;
-      std::string_view flag;
-      uint32_t level;
-    };
-    const Feature features[] = {{request_.wants_certificate, "--certificate", store::kFeatureOfGrants},
-                                {lists(rights.roles, auth::kBackupRole), "--backup", store::kFeatureOfGrants},
-                                {lists(rights.roles, auth::kCompactRole), "--compact", store::kFeatureOfGrants},
-                                {rights.has_own_sessions, "--sessions", store::kFeatureOfGrantOwners},
-                                {reads_status, "--discover of one service", store::kFeatureOfGrantOwners},
-                                {request_.keeps_old, "--keep-old", store::kFeatureOfGrantOwners}};
-    const uint32_t level = std::max(state_.issued.feature_level, state_.issued.can_issue ? store::kFeatureOfGrants : 0);
-    for (const Feature& feature : features) {
-      if (!feature.is_used || level >= feature.level) continue;
+    const std::pair<bool, std::string_view> of_witan[] = {{request_.wants_certificate, "--certificate"},
+                                                          {lists(rights.roles, auth::kBackupRole), "--backup"},
+                                                          {lists(rights.roles, auth::kCompactRole), "--compact"}};
+    for (const auto& [is_used, flag] : of_witan) {
+      if (is_used && !state_.issued.can_issue) return fail(Code::Refused, fmt::format("etcd has no {}", flag));
+    }
+    const std::pair<bool, std::string_view> of_owners[] = {{rights.has_own_sessions, "--sessions"},
+                                                           {reads_status, "--discover of one service"},
+                                                           {request_.keeps_old, "--keep-old"}};
+    for (const auto& [is_used, flag] : of_owners) {
+      if (!is_used || state_.issued.feature_level >= store::kFeatureOfGrantOwners) continue;
       return fail(Code::Refused,
-                  fmt::format("{} needs feature level {}: upgrade all members", feature.flag, feature.level));
+                  fmt::format("{} needs feature level {}: upgrade all members", flag, store::kFeatureOfGrantOwners));
     }
     return {};
   }
@@ -280,15 +277,9 @@ class GrantPlanner {
     }
   }
 
-  // Below feature level 12, a user does not name its token, so that its certificate and its password lack the rules.
+  // A stored user may not name its token, so that its certificate and its password lack the rules.
   void warn_of_credentials() {
-    if (plan_.makes_context) {
-      if (!state_.issued.can_issue) {
-        warn("a login by SASL needs feature level {}: upgrade all members, and then use --renew",
-             store::kFeatureOfGrants);
-      }
-      return;
-    }
+    if (plan_.makes_context) return;
     if (!request_.file.empty() && !request_.wants_certificate) {
       warn("--file has no effect for an existing user without --renew");
     }
@@ -297,8 +288,7 @@ class GrantPlanner {
     }
     if (request_.wants_certificate && !own_tokens_.empty() &&
         std::ranges::none_of(own_tokens_, &StoredToken::is_linked)) {
-      warn("the token of {} is older than feature level {}, so the certificate's rights in Consul's API need --renew",
-           name_, store::kFeatureOfGrants);
+      warn("the token of {} is not linked to its user, so the certificate's rights in Consul's API need --renew", name_);
     }
   }
 

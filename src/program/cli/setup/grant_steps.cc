@@ -64,16 +64,10 @@ Result<CreatedToken> create_token(const http::ConsulClient& consul, const std::s
 }
 
 // Returns the new token; empty if the plan has none.
-Result<CreatedToken> change_tokens(const http::ConsulClient& consul, const std::string& name, const GrantState& state,
-                                   const GrantPlan& plan) {
+Result<CreatedToken> change_tokens(const http::ConsulClient& consul, const std::string& name, const GrantPlan& plan) {
   for (const StoredToken& token : plan.updated_tokens) TRY(update_own_rules(consul, token));
   Result<CreatedToken> created = plan.new_token ? create_token(consul, name, plan) : CreatedToken();
-  if (!created) {
-    const bool may_be_too_old =
-        plan.new_token->is_local && !state.issued.can_issue && created.error().code == Code::Refused;
-    if (may_be_too_old) created.error().message += "; a grant in a secondary datacenter needs members newer than 0.4.0";
-    return created;
-  }
+  if (!created) return created;
   for (const std::string& accessor : plan.ended_tokens)
     TRY(consul.call("DELETE", http::ConsulUrl("acl/token/" + accessor)));
   return created;
@@ -99,7 +93,7 @@ Result<GrantedCredentials> apply_grant(const AuthCalls& calls, const http::Consu
   if (plan.stored_policy) TRY(store_policy(*consul, name, *plan.stored_policy));
   if (plan.adds_role) TRY(calls.add_role(plan.role));
   for (const KeyGrant& right : plan.added_rights) TRY(calls.grant(plan.role, right));
-  const CreatedToken token = TRY(consul != nullptr ? change_tokens(*consul, name, state, plan) : CreatedToken());
+  const CreatedToken token = TRY(consul != nullptr ? change_tokens(*consul, name, plan) : CreatedToken());
   if (!plan.deleted_policy.empty()) TRY(consul->call("DELETE", http::ConsulUrl("acl/policy/" + plan.deleted_policy)));
   if (plan.deletes_role) TRY(calls.delete_role(plan.role));
   if (plan.deletes_user) TRY(calls.delete_user(name));

@@ -132,7 +132,6 @@ void PlacementSurvey::add(client::KeyValue kv) {
   if (kind != Kind::Controller) return;
   const auto record =
       placement::decode<placement::ControllerRecord>(put.kv.value).value_or(placement::ControllerRecord{"?"});
-  if (!record.knows_extensions) old_controllers_.push_back(record.name);
   // The candidate with the oldest key leads.
   if (controller_ && controller_created_ < put.kv.create_revision) return;
   controller_ = record;
@@ -179,20 +178,14 @@ void PlacementSurvey::add_preference_problem(std::vector<std::string>& problems)
 }
 
 std::vector<std::string> PlacementSurvey::unfit_programs(const placement::Extensions& extensions) const {
-  constexpr std::string_view kOld = "has a library that knows no versions and no weights: upgrade it, or stop it";
   std::vector<std::string> unfit;
-  if (extensions == placement::Extensions()) return unfit;
+  if (!extensions.compares_versions) return unfit;
   for (const auto& [id, member] : board_.participants().members()) {
     for (const auto& [created, registration] : member->registrations) {
-      if (!registration.profile.knows_extensions) {
-        unfit.push_back(fmt::format("the participant {} {}", id, kOld));
-      } else if (extensions.compares_versions && !registration.profile.reports_versions) {
-        unfit.push_back(
-            fmt::format("the participant {} reports no versions: restart it with a reader of versions", id));
-      }
+      if (registration.profile.reports_versions) continue;
+      unfit.push_back(fmt::format("the participant {} reports no versions: restart it with a reader of versions", id));
     }
   }
-  for (const std::string& name : old_controllers_) unfit.push_back(fmt::format("the controller {} {}", name, kOld));
   return unfit;
 }
 
@@ -217,8 +210,7 @@ bool PlacementSurvey::controller_is_done() const {
   // With weights, the rest of the controller's plan can be within the tolerance, so a new plan would miss that rest.
   if (stored_.definition.extensions.has_weights() && controller_ && !reports_idle) return false;
   // A finished copy survives the loss of its source only when the controller has recorded the copy.
-  const bool records_holders = controller_ && controller_->tracks_holders;
-  return !records_holders || std::ranges::none_of(board_.partitions(), &placement::Board::Entry::holders_due);
+  return !controller_ || std::ranges::none_of(board_.partitions(), &placement::Board::Entry::holders_due);
 }
 
 // Plans as the controller would. The placement is *settled* if that plan leaves nothing to do.

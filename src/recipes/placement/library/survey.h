@@ -77,7 +77,6 @@ class PlacementSurvey {
   bool records_are_current_ = true;  // the controller has recorded all changes of the participants
   std::optional<placement::ControllerRecord> controller_;  // the leader of the election
   client::Revision controller_created_ = 0;
-  std::vector<std::string> old_controllers_;  // the names of the candidates that know no extensions
   std::vector<std::string> problems_;
   size_t omitted_problems_ = 0;
 };

@@ -34,56 +34,21 @@ Call<void> schedule_task_call(SharedTaskQueue state, TaskSchedule schedule) {
   return producer_call<void>(std::move(state), std::move(start));
 }
 
-struct ScheduleKeys {
-  client::Listing schedules;
-  client::Listing workers;
-};
-
-// Takes two reads, because the records of all tasks lie between the two ranges.
-Call<ScheduleKeys> list_schedules_call(const TaskQueueState& state) {
-  return [keys = state.keys, timeout = state.engine->timeout()](client::Api& api, Done<ScheduleKeys> done) {
-    const auto read = [&api, timeout](const std::string& prefix, Done<client::Listing> then) {
-      client::read_all(api, prefix, client::prefix_end(prefix), timeout, std::move(then));
-    };
-    read(keys.schedule(""), [read, keys, done = std::move(done)](Result<client::Listing> schedules) mutable {
-      if (!schedules) return done(std::move(schedules).error());
-      read(keys.worker(""),
-           [first = *std::move(schedules), done = std::move(done)](Result<client::Listing> workers) mutable {
-             if (!workers) return done(std::move(workers).error());
-             done(ScheduleKeys{std::move(first), *std::move(workers)});
-           });
-    });
+Call<client::Listing> list_schedules_call(const TaskQueueState& state) {
+  return [prefix = state.keys.schedule(""), timeout = state.engine->timeout()](client::Api& api,
+                                                                               Done<client::Listing> done) {
+    client::read_all(api, prefix, client::prefix_end(prefix), timeout, std::move(done));
   };
 }
 
-std::optional<tasks::WorkerRecord> leading_task_worker(const tasks::Keys& keys, const client::Listing& workers) {
-  std::optional<tasks::WorkerRecord> leader;
-  Revision oldest = 0;
-  for (const client::KeyValue& kv : workers.kvs) {
-    const Result<tasks::WorkerRecord> record = tasks::decode_worker(kv.value);
-    if (!record || keys.parse(kv.key).kind != tasks::ParsedKey::Kind::Worker) continue;
-    if (leader && kv.create_revision > oldest) continue;
-    leader = *record;
-    oldest = kv.create_revision;
-  }
-  return leader;
-}
-
-Result<std::vector<TaskScheduleInfo>> task_schedule_infos(const tasks::Keys& keys, const Result<ScheduleKeys>& read) {
+Result<std::vector<TaskScheduleInfo>> task_schedule_infos(const tasks::Keys& keys, const Result<client::Listing>& read) {
   if (!read) return read.error();
-  const std::optional<tasks::WorkerRecord> leader = leading_task_worker(keys, read->workers);
   std::vector<TaskScheduleInfo> infos;
-  for (const client::KeyValue& kv : read->schedules.kvs) {
+  for (const client::KeyValue& kv : read->kvs) {
     const tasks::ParsedKey key = keys.parse(kv.key);
     const Result<tasks::ScheduleRecord> record = tasks::decode_schedule(kv.value);
     if (!record || key.kind != tasks::ParsedKey::Kind::Schedule) continue;
-    TaskScheduleInfo info = task_schedule_info(std::string(key.id), *record);
-    if (leader && leader->reads < tasks::format_of(*record)) {
-      info.error = fmt::format(
-          "the leading worker {} is of a release without time zones and skipping: upgrade or stop that worker",
-          leader->name);
-    }
-    infos.push_back(std::move(info));
+    infos.push_back(task_schedule_info(std::string(key.id), *record));
   }
   return infos;
 }
@@ -102,10 +67,10 @@ Result<std::vector<TaskScheduleInfo>> TaskQueue::schedules() const {
   return library::task_schedule_infos(state_->keys, state_->engine->wait(library::list_schedules_call(*state_)));
 }
 void TaskQueue::schedules(Callback<std::vector<TaskScheduleInfo>> done) const {
-  auto convert = [keys = state_->keys, done = std::move(done)](const Result<library::ScheduleKeys>& read) {
+  auto convert = [keys = state_->keys, done = std::move(done)](const Result<client::Listing>& read) {
     done(library::task_schedule_infos(keys, read));
   };
-  state_->engine->begin<library::ScheduleKeys>(library::list_schedules_call(*state_), std::move(convert));
+  state_->engine->begin<client::Listing>(library::list_schedules_call(*state_), std::move(convert));
 }
 
 }  // namespace witan
