@@ -128,7 +128,7 @@ def test_a_member_whose_disk_hangs_counts_in_no_verdict(tmp_path):
         eventually(lambda: can_stop(other) == 0)
         (tmp_path / sick.name).touch()
         assert (can_stop(other), can_stop(sick)) == (3, 0)
-        eventually(lambda: f"the disk of {sick.name} hangs" in str(status(cluster)["complaints"]))
+        eventually(lambda: f"the disk of {sick.name} hangs" in str(status(cluster)["conditions"]))
         assert status(cluster)["failures_survived"] == 0
         eventually(lambda: "hangs" in ask(leader.endpoint, "cluster").text)
         eventually(lambda: leader.get("/v1/operator/autopilot/health").status == 429)
@@ -137,7 +137,7 @@ def test_a_member_whose_disk_hangs_counts_in_no_verdict(tmp_path):
 
         (tmp_path / other.name).touch()
         assert can_stop(leader) == 3
-        eventually(lambda: not status(cluster)["serving"])
+        eventually(lambda: status(cluster)["verdict"] == "not serving")
         for server in (sick, other):
             (tmp_path / server.name).unlink()
-        eventually(lambda: status(cluster)["healthy"])
+        eventually(lambda: status(cluster)["verdict"] == "healthy")

@@ -35,10 +35,10 @@ def test_status_with_a_killed_member(make_cluster):
         seen = json.loads(text)
         members = {member["name"]: member for member in seen["members"]}
         elected = {members[name]["role"] for name in ("n1", "n2")} == {"leader", "follower"}
-        if (elected and seen["serving"]) or time.monotonic() > deadline:
+        if (elected and seen["verdict"] == "degraded") or time.monotonic() > deadline:
             break
     assert code == 3 and took < 10
-    assert (seen["healthy"], seen["serving"]) == (False, True)
+    assert seen["verdict"] == "degraded"
     assert (members["n3"]["reachable"], members["n3"]["role"]) == (False, "unreachable")
     assert members["n3"]["address"] == cluster[2].endpoint
     assert {members[name]["role"] for name in ("n1", "n2")} == {"leader", "follower"}

@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+import conditions
 from waiting import eventually
 
 
@@ -32,7 +33,7 @@ def test_refused_connection_names_the_context_to_use(recommended, line):
 
 def test_refused_status_keeps_its_json(recommended):
     status = json.loads(recommended.members[0].execute("witan", "status", "--json", code=1).stdout)
-    assert ["needs TLS" in one for one in status["complaints"]] == [True]
+    assert ["needs TLS" in one["text"] for one in conditions.problems_in(status)] == [True]
 
 
 def test_damaged_or_foreign_credentials_are_named_and_write_nothing(recommended, job):

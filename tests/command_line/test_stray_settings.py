@@ -4,18 +4,10 @@
 from clusters.machines import READY
 
 
-def test_label_in_witan_cluster_stops_only_a_member_that_may_need_a_cluster_file(recommended):
-    (plain,), (secured,) = recommended.network.add("plain"), recommended.members
-    labelled, exposed = "env WITAN_CLUSTER=prod witan serve", f" --etcd-listen {plain.address}:2379"
-    assert "would not be secured" in plain.run(labelled + exposed, 2)
-    for command in (labelled, labelled + exposed):
-        plain.start(command)
-        plain.logs(READY)
-        plain.stop()
-        assert "WITAN_CLUSTER=prod has no effect" in plain.log()
-    for command in ("WITAN_CLUSTER=lost.secret witan serve", "witan serve --cluster prod"):
+def test_missing_cluster_file_stops_the_start(recommended):
+    (plain,) = recommended.network.add("plain")
+    for command in ("WITAN_CLUSTER=prod witan serve", "WITAN_CLUSTER=a.secret witan serve", "witan serve --cluster prod"):
         assert "cannot use the cluster file" in plain.run(command, 2)
-    assert "was founded with one" in secured.run(labelled, 2)
 
 
 def test_each_setting_without_effect_is_a_warning(recommended):

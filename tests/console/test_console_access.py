@@ -117,7 +117,7 @@ def test_holder_is_shown_only_with_a_right(recommended):
               "reader": ["--read=/locks/", "--read=/consul/"], "team": ["--write=/consul/locks/", "--sessions"]}
     admin, alice, stranger, reader, team = (recommended.grant(name, *flags) for name, flags in rights.items())
     assert "main.js" in alice.https(ETCD_PORT, "GET", "/ui/").text
-    assert admin.console("cluster").json["status"]["healthy"]
+    assert admin.console("cluster").json["status"]["verdict"] == "healthy"
     lease, session = etcd_lock(alice.etcd()), team.consul("PUT", "/v1/session/create", {"TTL": "1h"}).json["ID"]
     assert team.consul("PUT", f"/v1/kv/locks/a?acquire={session}").json
     assert stranger.console("recipes", kind="locks").json["holders"] == {}
@@ -243,7 +243,7 @@ def test_status_names_an_unprotected_peer_port_and_stays_healthy(tmp_path, has_k
         port = None if has_key else str(callers.server.peer_port.number)
         printed = json.loads(access.run(*command, "--json").stdout)
         for status in (printed, console(callers.root, "cluster").json["status"]):
-            assert (status["healthy"], status["members"][0].get("unprotected_peer_port")) == (True, port)
+            assert (status["verdict"], status["members"][0].get("unprotected_peer_port")) == ("healthy", port)
 
 
 def test_log_out_ends_the_logins_to_the_console_and_no_other_credential(make_recommended):

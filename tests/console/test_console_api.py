@@ -213,7 +213,7 @@ def test_console_can_be_switched_off_and_its_member_still_reports(make_cluster):
     assert consul_server.call(cluster[1].endpoint, "GET", "/ui/").status == 404
     assert "the console is at" not in cluster[1].output.text()
     status = eventually(
-        lambda: (seen := ask(cluster[0].endpoint, "cluster").json["status"])["healthy"] and seen
+        lambda: (seen := ask(cluster[0].endpoint, "cluster").json["status"])["verdict"] == "healthy" and seen
     )
     assert all(member["witan_version"] for member in status["members"])
 

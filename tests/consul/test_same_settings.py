@@ -168,7 +168,7 @@ def test_server_that_is_its_own_recursor_ends_the_loop(stack, tmp_path):
     ('default_intention_policy = "deny"', 1, "consul intention create -deny"),
     ('serf_lan_allowed_cidrs = ["10.0.0.0/8"]', 1, "is a security setting"),
     ('recursors = ["a.invalid"]', 0, "is no IP address"),
-    ("limits { kv_max_value_size = 1 }", 0, "the limit is 524288"),
+    ("limits { kv_max_value_size = 9000000 }", 0, "the limit is 5242880"),
     ('http_config { response_headers { A = "1\\nB: 2" } }', 0, "A is malformed"),
 ])
 def test_check_names_what_differs_from_consul(hcl, code, words):

@@ -6,6 +6,7 @@ import shutil
 
 import pytest
 
+import conditions
 import harness
 from waiting import eventually
 
@@ -13,7 +14,8 @@ from waiting import eventually
 def status_with_losses(cluster, members):
     def status():
         found = json.loads(cluster.operator.witan("status", "--json", code=None))
-        lost = re.findall(r"the data directory of (\w+) was deleted or replaced", " ".join(found["complaints"]))
+        texts = [one["text"] for one in conditions.problems_in(found)]
+        lost = re.findall(r"the data directory of (\w+) was deleted or replaced", " ".join(texts))
         return sorted(lost) == [member.name for member in members] and found
 
     return eventually(status, 30)
@@ -24,7 +26,7 @@ def test_leader_whose_directory_is_replaced_gives_way_and_returns_with_its_own(m
     cluster = make_recommended(3)
     operator, victim = cluster.operator, cluster.leader()
     victim.run("mv witan-data own && cp -a --sparse=always own witan-data")
-    assert "replace it" in status_with_losses(cluster, [victim])["advice"][0]
+    assert "replace it" in conditions.problems_in(status_with_losses(cluster, [victim]))[0]["advice"]
     assert "deleted or replaced" in operator.metrics(victim, "/readyz").body.decode()
     assert b"witan_data_directory_lost 1" in operator.metrics(victim).body
     eventually(lambda: cluster.leader() is not victim, 30)
@@ -49,7 +51,7 @@ def test_data_is_saved_after_the_loss_of_all_directories(make_recommended, size)
         next((one for one in cluster.members if one.name == status["leader"]), cluster.members[0]).kill()
         eventually(lambda: json.loads(operator.witan("status", "--json", code=None))["leader"] is None, 30)
         status = json.loads(operator.witan("status", "--json", code=None))
-    (advice,) = (line for line in status["advice"] if "last copy" in line)
+    (advice,) = {one["advice"] for one in conditions.problems_in(status) if "last copy" in one.get("advice", "")}
     command = re.search("`(witan backup .*?)`", advice)[1].replace("FILE", f"rescue.db --context {cluster.seed}")
     assert "lacks the writes that this member has missed" in operator.run(command)
     assert operator.witan("get", "/orders/", "--prefix", "--keys", "--from", "rescue.db") == "/orders/1\n"

@@ -82,7 +82,7 @@ def test_lock_and_status_outlast_a_frozen_member(recommended_three, app):
         eventually(lambda: any(connections_of(app, one) for one in recommended_three.members if one is not victim), 30)
         status = json.loads(app.witan("status", "--json", "--timeout", "1500ms", code=None))
         # The reason depends on which timeout of 1.5 s ends first: that of the command or that of the handshake.
-        assert any(f"{victim.name} does not answer: " in complaint for complaint in status["complaints"]), status
+        assert any(f"{victim.name} does not answer: " in one["text"] for one in status["conditions"]), status
         assert holder.poll() is None
     holder.terminate()
     holder.wait(30)

@@ -7,6 +7,7 @@ import shutil
 
 import pytest
 
+import conditions
 from clusters import machine_faults
 from clusters.recommended import READY
 from waiting import eventually
@@ -111,7 +112,7 @@ def test_logins_work_at_and_from_a_member_with_a_wrong_clock(make_recommended, c
         headers = {"Authorization": admin.consul("PUT", "/v1/acl/token", wanted, wrong).json["SecretID"]}
         for member in (wrong, sound):
             assert app.https(2379, "POST", "/v3/kv/range", {"key": "YQ=="}, headers, member).status == 200
-        (problem,) = json.loads(app.witan("status", "--json", code=None))["complaints"]
+        (problem,) = (one["text"] for one in conditions.problems_in(json.loads(app.witan("status", "--json", code=None))))
         assert problem.startswith("the clock of n1 differs")
 
 

@@ -91,7 +91,8 @@ def test_slow_disk_is_named_by_the_log_and_by_both_verdicts(make_cluster, faults
             etcd.put(b"/slow/key")
     assert server.output.wait_for("ms of them in the phase disk", 20) and "write of /slow/key" in server.output.text()
     for verdict in verdicts(server):
-        assert verdict["healthy"] and [line[:22] for line in verdict["warnings"]] == ["the disk of n1 is slow"]
+        assert verdict["verdict"] == "healthy"
+        assert [line[:22] for line in verdict["warnings"]] == ["the disk of n1 is slow"]
     requests = consul_server.call(server.endpoint, "POST", "/ui/api/load").json["members"]["n1"]["slow"]
     assert ("write of /slow/key", "disk") in [(one["what"], one["phase"]) for one in requests]
 
@@ -112,7 +113,8 @@ def test_both_verdicts_name_only_the_member_with_the_wrong_clock(make_cluster, f
     for server in cluster.servers:
         eventually(
             lambda asked=server: all(
-                [line[:43] for line in verdict["complaints"]] == ["the clock of n1 differs from the majority's"]
+                [one["text"][:43] for one in conditions.problems_in(verdict)]
+                == ["the clock of n1 differs from the majority's"]
                 for verdict in verdicts(asked)
             )
         )

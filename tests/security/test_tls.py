@@ -103,7 +103,7 @@ def test_etcdctl_and_the_commands(server, authority):
     assert url in harness.etcdctl(url, *flags, "member", "list").out
     assert witan("get", "a", "--endpoints", url, *flags) == "1"
     status = json.loads(witan("status", "--json", "--endpoints", url, *flags))
-    assert status["healthy"] and "warnings" not in status and len(status["members"]) == 1
+    assert status["verdict"] == "healthy" and "warnings" not in status and len(status["members"]) == 1
     assert 364 < status["members"][0]["certificate_expires_in_s"] / 86400 <= 365
     assert "needs TLS" in witan("status", "--endpoints", server.endpoint, code=1)
 

@@ -23,6 +23,11 @@ def table():
     return {row["name"]: row for row in json.loads(witan("status", "--conditions", env={}))["conditions"]}
 
 
+def problems_in(status):
+    """The conditions of `witan status --json` that make its verdict worse than healthy."""
+    return [one for one in status["conditions"] if one["weight"] not in ("warning", "note")]
+
+
 def alerts():
     """The rows that have an alert, by the name of the alert."""
     found = {}

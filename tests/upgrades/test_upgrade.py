@@ -129,7 +129,7 @@ def test_console_counts_released_members_as_reachable(tmp_path, release):
         def status():
             return consul_server.call(new.endpoint, "POST", "/ui/api/cluster").json["status"]
 
-        seen = eventually(lambda: (now := status())["healthy"] and now)
+        seen = eventually(lambda: (now := status())["verdict"] == "healthy" and now)
         assert all("witan_version" in member for member in seen["members"])
         assert seen["failures_survived"] == 1
         cluster[2].kill()

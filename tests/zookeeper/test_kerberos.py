@@ -130,10 +130,9 @@ def test_bad_tickets_are_refused_and_a_new_keytab_needs_no_restart(kdc):
 
 
 @pytest.mark.parametrize("is_witan", [True, False], ids=["witan", "original"])
-def test_other_key_version_works_and_misspelt_switches_shorten_no_name(kdc, is_witan):
+def test_other_key_version_works(kdc, is_witan):
     kdc.admin("modprinc", "-kvno", "7", "zookeeper/localhost")
-    switches = ("kerberos.removeHostFromPrincipal=True", "-Dkerberos.removeRealmFromPrincipal=true")
-    with kdc.server(*switches, is_witan=is_witan) as server:
+    with kdc.server(is_witan=is_witan) as server:
         assert kdc.kazoo_id(server) == f"app/one@{REALM}"
 
 
@@ -145,14 +144,3 @@ def test_ticket_for_another_service_of_the_keytab_is_refused(kdc):
             kdc.run(sys.executable, "-c", KAZOO.replace('"zookeeper"', '"web"'),
                     f"localhost:{server.client_port.number}")
         assert kdc.kazoo_id(server) == f"app/one@{REALM}"
-
-
-@pytest.mark.released
-def test_data_directory_of_a_release_keeps_its_short_names(kdc, monkeypatch):
-    monkeypatch.setattr(harness, "require_witan", lambda: releases.program("edab25c"))
-    with kdc.server("kerberos.removeHostFromPrincipal=True", "kerberos.removeRealmFromPrincipal=True") as server:
-        assert kdc.kazoo_id(server) == "app"
-        server.stop()
-        monkeypatch.undo()
-        assert kdc.kazoo_id(server.start().wait_ready()) == "app"
-        assert server.output.wait_for("a new member would ignore it", 10)

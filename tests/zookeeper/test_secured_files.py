@@ -161,19 +161,9 @@ def test_check_names_a_trusted_certificate_that_has_expired(files, tmp_path):
     assert "CN=past" in report and "has expired" in report
 
 
-def test_property_that_zookeeper_never_reads_makes_a_superuser_only_for_released_data(tmp_path):
-    def is_super(server):
-        with zk.connect(server.zookeeper_endpoint) as session:
-            session.call(zk.create("/closed", acls=(zk.Acl(zk.READ, "ip", "192.0.2.1"),)))
-            session.value(zk.auth("digest", b"super:word"))
-            return session.error(zk.get_data("/closed")) == 0
-
-    digest = zk.digest_id("super:word")
-    with zoo_cfg.started(tmp_path, f"-DDigestAuthenticationProvider.superDigest={digest}") as server:
-        assert not is_super(server)
-        server.stop()
-        assert not is_super(server.start().wait_ready())
-        server.stop()
-        (server.data_dir / "witan/zoo-exact").unlink()
-        assert is_super(server.start().wait_ready())
-        assert server.output.wait_for("a new member would ignore it", 10)
+@pytest.mark.parametrize(("written", "corrected"), [
+    ("-DDigestAuthenticationProvider.superDigest=super:x", "-Dzookeeper.DigestAuthenticationProvider.superDigest"),
+    ("-Dzookeeper.kerberos.removeHostFromPrincipal=True", "kerberos.removeHostFromPrincipal=true"),
+])
+def test_spelling_that_zookeeper_ignores_stops_the_start_and_is_corrected(tmp_path, written, corrected):
+    assert f"Write {corrected} " in witan("check", "zookeeper", written, write_file(tmp_path, "clientPort=1"), code=1)

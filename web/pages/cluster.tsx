@@ -38,9 +38,7 @@ interface Status {
   cluster_id: string;
   leader: string | null;
   members: Member[];
-  complaints: string[];
   warnings?: string[];
-  advice?: string[];
   backup_known?: boolean;
   backup_age_s?: number;
   links_unreported?: string[];
@@ -52,6 +50,8 @@ interface Cluster {
   revision: number;
   self: string;
   status: Status;
+  problems: string[];
+  advice: string[];
   samples: Sample[];
 }
 
@@ -86,7 +86,7 @@ const Lines = ({ label, lines = [] }: { label: string; lines?: string[] }): JSX.
     </>
   );
 
-function Verdict({ status, revision }: Cluster): JSX.Element {
+function Verdict({ status, problems, advice, revision }: Cluster): JSX.Element {
   const [tone, word] = VERDICTS[status.verdict];
   return (
     <section className={`notice verdict ${tone}`}>
@@ -104,10 +104,10 @@ function Verdict({ status, revision }: Cluster): JSX.Element {
         </p>
       )}
       {status.backup_age_s !== undefined && <p>The newest backup is {duration(1000 * status.backup_age_s)} old.</p>}
-      <Lines label="Problems" lines={status.complaints} />
-      <Lines label="What to do" lines={status.advice} />
+      <Lines label="Problems" lines={problems} />
+      <Lines label="What to do" lines={advice} />
       <Lines label="Warnings" lines={status.warnings} />
-      <Lines label="Members whose release does not report its links" lines={status.links_unreported} />
+      <Lines label="Members that do not report their links" lines={status.links_unreported} />
     </section>
   );
 }

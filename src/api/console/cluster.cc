@@ -113,6 +113,7 @@ Result<> show_cluster(const CallPtr& call) {
     for (const Report& report : reports) cluster.members.push_back(report.status);
     call->out.field("self", fmt::format("{:x}", call->context.client.member_id().value));
     call->out.key("status").raw(health::json_of(cluster));
+    call->out.field("problems", health::problems_of(cluster)).field("advice", health::advice_for(cluster));
     write_by_member(*call, "charts", reports, &Report::charts);
     call->finish({});
   });

@@ -160,7 +160,7 @@ TEST_F(ConsoleTest, MemberOfAnEarlierReleaseIsReachableAndRarelyAsked) {
   reports[MemberId(8)] = Blob("\x08\x01 a refusal");
   call("cluster");
   const std::string body = call("cluster").body;
-  EXPECT_THAT(body, HasSubstr(R"("complaints":["down does not answer: there is no connection to its peer port"])"));
+  EXPECT_THAT(body, HasSubstr(R"("problems":["down does not answer: there is no connection to its peer port"])"));
   EXPECT_THAT(body, HasSubstr(R"("voters":3,"failures_survived":0)"));
   EXPECT_EQ(questions, 3);
 }

@@ -279,6 +279,7 @@ StateMachineOptions Node::Core::state_options() const {
   out.observer = environment.observer;
   out.settings.history_bytes = options.history_bytes;
   out.settings.memory_quota_bytes = options.memory_quota > 0 ? options.memory_quota : -1;
+  out.max_kept_quota = options.max_kept_quota;
   out.settings.enforce_znode_quotas = options.enforce_znode_quotas ? 1 : -1;
   out.settings.lease_keys_at_once = options.lease_keys_at_once;
   // etcd's minimum: one and a half election timeouts, in whole seconds.

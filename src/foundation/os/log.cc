@@ -68,9 +68,8 @@ class LevelWord final : public spdlog::custom_flag_formatter {
   LogFormat format_;
 };
 
-// "room" is the name of "module" that readers of the first release's logs use.
 std::string json_payload(std::string_view module, std::string_view message) {
-  return fmt::format(R"("module":{0},"message":{1},"room":{0})", json_string(module),
+  return fmt::format(R"("module":{},"message":{})", json_string(module),
                      printable_lines(json_string(message)));
 }
 

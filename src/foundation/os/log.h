@@ -14,7 +14,7 @@ namespace witan::os {
 
 enum class LogFormat : uint8_t {
   Text,  // 2025-01-31T12:00:00.000Z INFO  wal: opened 3 segments
-  Json,  // {"time":"2025-01-31T12:00:00.000Z","level":"info","module":"wal","message":"opened","room":"wal"}
+  Json,  // {"time":"2025-01-31T12:00:00.000Z","level":"info","module":"wal","message":"opened"}
 };
 
 struct LogOptions {

@@ -36,7 +36,7 @@ TEST(Log, JsonFieldsAreEscaped) {
       logged(LogFormat::Json, LogLevel::Debug, [](const Logger& log) { log.warn("say \"a\\b\" {}", "%v\n"); });
   EXPECT_THAT(text,
               testing::MatchesRegex(
-                  R"(\{"time":"[^"]*Z","level":"warn","module":"wal","message":"say \\"a\\\\b\\" %v\\n","room":"wal"\})"
+                  R"(\{"time":"[^"]*Z","level":"warn","module":"wal","message":"say \\"a\\\\b\\" %v\\n"\})"
                   "\n"));
 }
 

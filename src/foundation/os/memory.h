@@ -16,8 +16,7 @@ struct MemoryLimit {
   uint64_t bytes = 0;
   std::string_view name;  // with the settings that an operator knows
 };
-// Returns the lowest further limit of this process, if that is below usable_memory(). Such a limit lowers no default,
-// because the default quota would then refuse writes that earlier releases have served.
+// Returns the lowest further limit of this process, if that is below usable_memory().
 std::optional<MemoryLimit> process_memory_limit(const std::string& root = "");
 
 }  // namespace witan::os

@@ -77,7 +77,7 @@ TEST(StatusTest, ExitCodesTellADegradedClusterFromOneThatDoesNotServe) {
   for (size_t i : {0, 1}) cluster.members[i].refusal = "no answer within 2 s";
   EXPECT_EQ(verdict_of(cluster), Verdict::NotServing);
   EXPECT_THAT(problems_of(cluster), ::testing::Contains("n2 does not answer reads: no answer within 2 s"));
-  EXPECT_THAT(json_of(cluster), HasSubstr(R"("healthy":false,"serving":false)"));
+  EXPECT_THAT(json_of(cluster), HasSubstr(R"("verdict":"not serving")"));
 
   cluster = three();
   cluster.members[1].errors = {"memberID:1 alarm:NOSPACE"};

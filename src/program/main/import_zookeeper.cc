@@ -7,7 +7,6 @@
 #include "program/migrate/zookeeper/report.h"
 #include "program/server/existing_data.h"
 #include "program/server/node_options.h"
-#include "program/settings/zoo_reading.h"
 
 namespace witan::server {
 namespace {
@@ -24,7 +23,6 @@ Result<std::string> create_data_directory(const ImportZookeeper& options, const 
   const node::HistoryPlan plan = TRY(node::plan_new_history(*store, options.new_history));
   const auto identity =
       TRY(node::create_cluster_from_state(node_options(target), context, std::move(store), compare, plan));
-  TRY(config::mark_exact_reading(context.disk, target.data_dir));
   return fmt::format(
       "wrote {}: member {} of the new cluster {:x}, at zxid {:#x}; every node, list of ACLs and session was read back "
       "and compared\n{}import on no other machine, because each import makes a cluster of its own\n",

@@ -13,7 +13,6 @@
 #include "program/settings/etcd/urls.h"
 #include "program/settings/zoo_file.h"
 #include "program/settings/zoo_own_host.h"
-#include "program/settings/zoo_reading.h"
 #include "program/settings/zoo_script_properties.h"
 
 namespace witan::server {
@@ -85,7 +84,7 @@ Result<> apply_configuration_file(config::Config& config, const GivenSettings& a
 }
 
 // Later sources override earlier ones: file, environment, flags. `arguments` has only the flags that were given.
-Result<config::Config> apply_sources_once(config::Config config, const GivenSettings& arguments,
+Result<config::Config> apply_sources(config::Config config, const GivenSettings& arguments,
                                           const config::ConfigSources& sources) {
   config.refusals = sources.refusals;
   TRY(apply_configuration_file(config, arguments, sources));
@@ -96,15 +95,6 @@ Result<config::Config> apply_sources_once(config::Config config, const GivenSett
     TRY(apply_setting(config, setting, text, fmt::format("--{} {}", setting.name, text)));
   }
   return config;
-}
-
-// The data directory decides how a zoo.cfg is read, and any source may name that directory.
-Result<config::Config> apply_sources(config::Config defaults, const GivenSettings& arguments,
-                                     const config::ConfigSources& sources) {
-  config::Config config = TRY(apply_sources_once(defaults, arguments, sources));
-  if (arguments.zoo_path.empty() || !needs_loose_reading(config.data_dir, sources)) return config;
-  defaults.zookeeper.reads_loosely = true;
-  return apply_sources_once(std::move(defaults), arguments, sources);
 }
 
 // A cluster file changes the defaults, and any source may name it. The text of a file is kept for the second reading,

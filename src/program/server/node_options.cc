@@ -99,7 +99,9 @@ node::Options node_options(const config::Config& config) {
   out.slow_request = config.slow_request;
   out.auto_compaction = config.auto_compaction;
   out.history_bytes = static_cast<int64_t>(config.history_bytes);
-  out.memory_quota = static_cast<int64_t>(config.memory_quota.value_or(os::usable_memory() / 2));
+  const uint64_t allowed = os::process_memory_limit().value_or(os::MemoryLimit{os::usable_memory(), ""}).bytes;
+  out.memory_quota = static_cast<int64_t>(config.memory_quota.value_or(allowed / 2));
+  if (!config.memory_quota) out.max_kept_quota = static_cast<int64_t>(os::usable_memory() / 2);
   if (const uint64_t memory = os::usable_memory(); memory != 0) {
     out.client_memory = env::MemoryBudget(budget_of(memory));
     out.client_memory.borrow_from_state(memory / 2);

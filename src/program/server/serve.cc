@@ -60,11 +60,9 @@
 #include "program/server/reloader.h"
 #include "program/server/secure_networks.h"
 #include "program/server/several_addresses.h"
-#include "program/server/stray_cluster_variable.h"
 #include "program/server/token_exchange.h"
 #include "program/server/version.h"
 #include "program/server/zookeeper_info.h"
-#include "program/settings/zoo_reading.h"
 #include "services/status/own_conditions.h"
 
 namespace witan::server {
@@ -270,10 +268,6 @@ int MemberProcess::run(const BackupReader& read_backup) {
   for (const std::string& directory : config_.replaced_dirs) {
     if (const auto noted = supersede_export(disk_, directory, config_.data_dir); !noted)
       return fail_with(noted.error());
-  }
-  if (config_.zookeeper.file && !config_.zookeeper.reads_loosely) {
-    if (const auto marked = config::mark_exact_reading(disk_, config_.data_dir); !marked)
-      return fail_with(marked.error());
   }
   if (!node_) return 0;
   const Result<bool> has_place = founding::await_place(config_, *node_, waiting_parts());
@@ -831,10 +825,6 @@ int serve(const config::Config& config, const BackupReader& read_backup) {
   const auto log = os::make_log_sink(log_options);
   const Supervisor supervisor(Logger(log.get(), "server"));
   const Logger server_log(log.get(), "server");
-  if (const Result<> safe = check_stray_cluster_variable(config); !safe) {
-    server_log.error("{}", safe.error().message);
-    return 2;
-  }
   const Result<int> exit_code = run_at_each_address(config, supervisor, *log, read_backup);
   if (!exit_code) server_log.error("{}", exit_code.error().message);
   return exit_code.value_or(1);

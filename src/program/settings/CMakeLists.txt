@@ -6,7 +6,7 @@ witan_module(
           definitions_file.cc document.cc ignored_zoo_settings.cc properties.cc sasl_users.cc sources.cc
           values.cc zoo_file.cc zoo_server.cc zoo_settings.cc
           consul_tls.cc federation_config.cc tls_config.cc tls_settings.cc zoo_tls.cc go_flags.cc zoo_own_host.cc
-          zoo_sasl.cc zoo_script_properties.cc cluster_file.cc cluster_settings.cc zoo_reading.cc consul_serving.cc
+          zoo_sasl.cc zoo_script_properties.cc cluster_file.cc cluster_settings.cc consul_serving.cc
           consul_rights.cc guard_settings.cc idle_settings.cc
   HEADERS shared_settings.h
           access_config.h
@@ -15,7 +15,7 @@ witan_module(
           ignored_zoo_settings.h properties.h sasl_users.h sources.h values.h zoo_file.h zoo_server.h
           zoo_settings.h
           consul_tls.h federation_config.h tls_config.h tls_settings.h zoo_tls.h go_flags.h refusals.h zoo_own_host.h
-          zoo_sasl.h zoo_script_properties.h cluster_file.h cluster_config.h cluster_settings.h zoo_reading.h
+          zoo_sasl.h zoo_script_properties.h cluster_file.h cluster_config.h cluster_settings.h
           consul_serving.h consul_rights.h guard_settings.h idle_settings.h own_address.h
   TESTS shared_settings_test.cc
         address_template_test.cc consul_config_test.cc definitions_file_test.cc document_test.cc sasl_users_test.cc

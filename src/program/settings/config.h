@@ -69,7 +69,6 @@ struct ZooKeeperConfig {
   std::vector<std::string> sasl_super;                       // SASL users with all permissions
   bool sasl_ids = false;                                     // ACLs may have the scheme sasl
   std::optional<api::zookeeper::KerberosSettings> kerberos;  // replaces `sasl_users`
-  bool reads_loosely = false;                                // see program/settings/zoo_reading.h
   std::string krb5_file;                                     // empty: that of the system
   std::string x509_super;
   std::vector<std::string> required_schemes;
@@ -157,7 +156,6 @@ struct Config {
   std::optional<ClientAgentConfig> client_agent;      // none: the process is a member
   std::optional<OwnAddress> own_address;              // none: the settings name the advertised address
   std::set<std::string> given;                        // the names of the settings that apply_setting() has stored
-  std::optional<std::string> stray_cluster_variable;  // the value of WITAN_CLUSTER, if it is a word that names no file
   std::string name = "n1";
   std::string data_dir = "witan-data";
   // The data directories that the configuration of ZooKeeper or Consul names.

@@ -80,11 +80,6 @@ constexpr AgentKeys kAgentKeysWithoutEffect[] = {
     {"tls.internal_rpc", kTlsDetails},
 };
 
-// A release has accepted any value of these keys, and their defaults are safe. So an unusable value is only a warning.
-constexpr std::string_view kLenientKeys =
-    "acl_ttl acl.token_ttl acl_down_policy acl.down_policy acl.enable_token_persistence tls_cipher_suites "
-    "tls.defaults.tls_cipher_suites tls.https.tls_cipher_suites tls.internal_rpc.tls_cipher_suites";
-
 // An older key, and the key that has replaced it. Consul prefers the newer key, whatever their order.
 constexpr std::pair<std::string_view, std::string_view> kReplacedKeys[] = {
     {"acl_default_policy", "acl.default_policy"},
@@ -296,28 +291,6 @@ std::vector<Value> single_fields_of(const Value& value) {
   return copies;
 }
 
-// Replaces the value at `path` by null and adds a warning, if `entry` has that value and the value is unusable.
-void drop_if_unusable(AgentSettings& settings, const Document& document, Value& entry, std::string_view path) {
-  // `alone` becomes a document with only this value, so that an error is certainly about this value.
-  Value alone{.kind = Value::Kind::Object, .line = entry.line};
-  Value* copy = &alone;
-  Value* value = nullptr;
-  const std::vector<std::string> names = absl::StrSplit(plain_key(path), '.');
-  for (const std::string& name : names) {
-    const std::span<Value> fields = value == nullptr ? std::span<Value>(&entry, 1) : std::span<Value>(value->children);
-    const auto found = std::ranges::find_if(fields, [&](const Value& field) { return field.has_name(name); });
-    if (found == fields.end()) return;
-    value = &*found;
-    copy->children = {*value};
-    copy = &copy->children.front();
-  }
-  AgentSettings scratch;
-  const Result<> usable = document.read(alone, [&](std::string_view json) { return merge_agent_json(scratch, json); });
-  if (usable || value == nullptr) return;
-  settings.ignored_entries.push_back(fmt::format("{}; {} is ignored", usable.error().message, path));
-  *value = {.line = value->line, .name = value->name, .json = "null"};
-}
-
 Result<> merge_agent_entry(AgentSettings& settings, const Document& document, const Value& entry) {
   if (TRY(read_definition_entry(document, entry, settings.definitions))) return {};
   if (entry.has_name("configentries")) {
@@ -329,8 +302,6 @@ Result<> merge_agent_entry(AgentSettings& settings, const Document& document, co
     return {};
   }
   Value object{.kind = Value::Kind::Object, .line = entry.line, .children = {entry}};
-  for (const std::string_view path : words_in(kLenientKeys))
-    drop_if_unusable(settings, document, object.children.front(), path);
   note_places(settings, document, object.children.front(), "");
   TRY(refuse_security_keys(settings, json_of(object)));
   // A block reports only its first error.

@@ -23,15 +23,6 @@ Result<> read_consul_definitions(Config& config, const ConfigSources& sources) {
   return add_definitions(config, std::move(definitions));
 }
 
-// Releases before 0.4.0 ignored WITAN_CLUSTER, so an environment may use the variable for a label such as "prod". The
-// file is not opened, because it may be a pipe.
-bool is_label_of_cluster(const std::string& text, const ConfigSources& sources) {
-  if (text.find_first_of("/.") != std::string::npos || !sources.list) return false;
-  const std::string name(trimmed(text));
-  const Result<std::vector<std::string>> present = sources.list(".");
-  return present && (std::ranges::count(*present, name) == 0 || sources.list(name));
-}
-
 }  // namespace
 
 Result<> apply_environment(Config& config, const ConfigSources& sources, std::span<const Setting> known) {
@@ -45,12 +36,6 @@ Result<> apply_environment(Config& config, const ConfigSources& sources, std::sp
     const std::string variable = environment_name(setting.name);
     const std::optional<std::string> text = sources.environment(variable);
     if (!text) continue;
-    if (setting.name == "cluster" && is_label_of_cluster(*text, sources)) {
-      config.stray_cluster_variable = text;
-      config.warnings.push_back(
-          fmt::format("WITAN_CLUSTER={} has no effect, because there is no such cluster file", *text));
-      continue;
-    }
     TRY(sources.refusals.note(apply_setting(config, setting, *text, fmt::format("{}={}", variable, *text))));
   }
   return {};

@@ -11,7 +11,6 @@
 #include "foundation/wire/url.h"
 #include "program/settings/ignored_zoo_settings.h"
 #include "program/settings/values.h"
-#include "program/settings/zoo_reading.h"
 
 namespace witan::config {
 namespace {
@@ -160,10 +159,22 @@ struct ZooKey {
   std::string_view same_as = {};
   Parsed<void> (*read)(ZooSettings& settings, std::string_view value) = nullptr;
   bool property = false;  // also accepted as a -D property
-  // An unknown value of this switch is false, as in Java, and causes a warning. A release has accepted any value, and
-  // false grants no access.
+  // An unknown value of this switch is false, as in Java, and causes a warning. False grants no access.
   bool is_lenient = false;
 };
+
+// For a setting that shortens Kerberos names or names a superuser, returns the spelling that ZooKeeper needs; empty if
+// the setting has that spelling. A switch must be "true" in lower case, and a property must begin with "zookeeper.".
+std::string missing_spelling(const WrittenSetting& written) {
+  const bool shortens = written.name.starts_with("kerberos.remove");
+  const std::string value = absl::AsciiStrToLower(std::string(written.value));
+  if (shortens && value != "true" && value != "yes") return {};
+  const bool grants = shortens || written.name == "security.auth_to_local" || written.name.starts_with("superUser") ||
+                      written.name.contains("AuthenticationProvider.super");
+  if (grants && written.is_property && !written.where.starts_with("-Dzookeeper."))
+    return fmt::format("-Dzookeeper.{}", written.name);
+  return shortens && written.value != "true" ? fmt::format("{}=true", written.name) : "";
+}
 
 constexpr ZooKey kKeys[] = {
     {.name = "tickTime", .same_as = "zookeeper-tick-ms"},
@@ -300,8 +311,11 @@ Result<> apply_zoo_setting(ZooSettings& settings, const WrittenSetting& written)
   const auto refuse = [&](std::string_view why) {
     return fail(Code::Invalid, fmt::format("{}: {}: {}", written.where, written.name, why));
   };
-  const bool counts = counts_in_reading(settings.config, written);
-  if (!counts) return {};
+  if (const std::string spelling = missing_spelling(written); !spelling.empty()) {
+    return refuse(fmt::format("ZooKeeper ignores this spelling, and ACLs hold the names that result. Write {} to apply "
+                              "the setting, or remove it",
+                              spelling));
+  }
   const bool is_quorum_switch = written.name.starts_with("quorum.auth.") && written.name.ends_with("Sasl");
   if (is_quorum_switch && parse_bool(written.value).value_or(true)) {
     settings.config.zookeeper.quorum_sasl = fmt::format("{}: {}", written.where, written.name);

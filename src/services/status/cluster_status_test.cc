@@ -185,7 +185,7 @@ TEST(Verdict, PartialViewIsUnknown) {
                       .leader = MemberId(1),
                       .refusal = "etcdserver: rpc not supported for learner",
                       .listed = false}};
-  EXPECT_THAT(json_of(cluster), HasSubstr(R"("healthy":false,"serving":false,"verdict":"unknown")"));
+  EXPECT_THAT(json_of(cluster), HasSubstr(R"("verdict":"unknown")"));
   cluster.members.clear();
   EXPECT_EQ(verdict_of(cluster), Verdict::Unknown);
 }

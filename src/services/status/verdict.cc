@@ -106,15 +106,12 @@ std::vector<std::string> warnings_of(const ClusterStatus& cluster) { return line
 std::vector<std::string> notes_of(const ClusterStatus& cluster) { return lines_of(cluster, Weight::Note); }
 
 std::string json_of(const ClusterStatus& cluster) {
-  const std::vector<std::string> problems = problems_of(cluster);
   const MemberStatus* const leader = cluster.leader();
   wire::JsonObject out;
-  const Verdict verdict = verdict_of(cluster);
-  out.field("healthy", problems.empty()).field("serving", verdict != Verdict::NotServing && cluster.serves_reads());
-  out.field("verdict", word_for_verdict(verdict));
+  out.field("verdict", word_for_verdict(verdict_of(cluster)));
   out.field("cluster_id", hex_id(cluster.id)).raw("leader", leader == nullptr ? "null" : json_string(name_of(*leader)));
   out.list("members", cluster.members, [&](const MemberStatus& member) { return member_json(cluster, member); });
-  out.field("complaints", problems).optional("warnings", warnings_of(cluster)).optional("advice", advice_for(cluster));
+  out.optional("warnings", warnings_of(cluster));
   out.list("conditions", findings_of(cluster), finding_json);
   out.optional("access_trial", cluster.is_on_trial());
   if (const std::optional<int64_t> age = cluster.backup_age_s()) out.field("backup_age_s", *age);

@@ -37,7 +37,8 @@ StateMachine::StateMachine(StateMachineOptions options, std::unique_ptr<store::S
       upkeep_({.self = options_.self,
                .auto_compaction = options_.auto_compaction,
                .idle_scan = options_.idle_scan,
-               .settings = options_.settings},
+               .settings = options_.settings,
+               .max_kept_quota = options_.max_kept_quota},
               loop, upkeep_actions(), logger),
       snapshot_trigger_(options_.snapshot_entries, options_.snapshot_bytes, options_.keep_entries) {
   snapshot_trigger_.reset(used_bytes(store_->usage()));

@@ -57,6 +57,12 @@ void Upkeep::lead(const store::Store& store) {
 void Upkeep::propose_settings(const store::Store& store) {
   store::SettingsChange wanted = options_.settings;
   if (store.level() < store::kFeatureOfEnding) wanted.lease_keys_at_once = 0;
+  // A default quota below the stored data would stop all writes without any action of the operator.
+  if (wanted.memory_quota_bytes > 0 && used_bytes(store.usage()) > wanted.memory_quota_bytes) {
+    const int64_t present = store.settings().memory_quota_bytes;
+    const int64_t kept = present > 0 ? std::min(present, options_.max_kept_quota) : options_.max_kept_quota;
+    wanted.memory_quota_bytes = std::max(wanted.memory_quota_bytes, kept);
+  }
   if (changes_settings(wanted, store.settings())) propose(wanted);
 }
 

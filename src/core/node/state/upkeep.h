@@ -26,6 +26,8 @@ struct UpkeepOptions {
   Duration auto_compaction = seconds(3600);  // age at which history is compacted; zero: only its size counts
   Duration idle_scan = seconds(60);          // interval of the search for idle containers and TTL znodes
   store::SettingsChange settings;            // proposed for the cluster by a new leader (core C3)
+  // If the data exceeds the memory quota of `settings`, the cluster keeps its higher quota, up to these bytes.
+  int64_t max_kept_quota = 0;
 };
 
 // stop_leading() and compacted() are called on every member, the other methods on the leader only.

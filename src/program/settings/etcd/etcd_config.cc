@@ -212,24 +212,6 @@ class EtcdTranslation {
   std::vector<env::Address> taken_;
 };
 
-// Release d5b3b0e ignored keys with capital letters, so its files may have any value there. Such a value becomes a
-// warning if the default is safe. A default for a directory, an address, a member or a protection is not safe.
-void drop_unusable_tuning(EtcdFlags& flags) {
-  constexpr std::string_view kTuning =
-      "heartbeat-interval election-timeout quota-backend-bytes max-request-bytes max-txn-ops auto-compaction-mode "
-      "auto-compaction-retention watch-progress-notify-interval log-level log-format";
-  for (const std::string_view name : words_in(kTuning)) {
-    const EtcdValue* const value = flags.find(name);
-    if (value == nullptr || !value->has_capitals) continue;
-    EtcdFlags alone;
-    alone.values.emplace(name, *value);
-    const Result<Config> tried = EtcdTranslation(std::move(alone), false, {}).run();
-    if (tried) continue;
-    flags.ignored.push_back(fmt::format("{} ({})", name, tried.error().message));
-    flags.values.erase(std::string(name));
-  }
-}
-
 // etcd resolves names when it compares the announced URL with the initial cluster. All founders need the same list, so
 // the member announces the spelling of that list.
 void adopt_listed_address(Config& config, const ConfigSources& sources) {
@@ -244,7 +226,6 @@ void adopt_listed_address(Config& config, const ConfigSources& sources) {
 
 Result<Config> read_etcd_config(const GoFlags& flags, const ConfigSources& sources) {
   EtcdFlags collected = TRY(collect_etcd_flags(flags, sources));
-  drop_unusable_tuning(collected);
   const auto is_ipv6 = [](const os::InterfaceAddress& one) { return one.address.contains(':'); };
   const bool has_ipv6 = sources.interfaces && std::ranges::any_of(sources.interfaces(), is_ipv6);
   Config config = TRY(EtcdTranslation(std::move(collected), has_ipv6, sources.refusals).run());

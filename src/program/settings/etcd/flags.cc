@@ -146,7 +146,7 @@ Result<EtcdValues> values_of_file(const std::string& path, const ConfigSources& 
     // A number in the file is in nanoseconds.
     const auto number =
         setting.flag.ends_with("watch-progress-notify-interval") ? decimal_of(setting.text) : std::nullopt;
-    set_etcd_value(values, setting.flag, {number ? *number + "ns" : setting.text, setting.where, setting.has_capitals});
+    set_etcd_value(values, setting.flag, {number ? *number + "ns" : setting.text, setting.where});
   }
   return values;
 }
@@ -158,11 +158,6 @@ Result<> sort_flag(const std::string& name, EtcdValue value, EtcdFlags& out) {
   const auto declared = is_unsupported ? std::optional(unsupported->declared) : declared_in(kWithEffect, name);
   if (name == "enable-v2" && switch_text(value) == "true") {
     out.ignored.emplace_back("enable-v2 (clients of /v2/keys get 404)");
-    return {};
-  }
-  // A release has accepted any value of this switch, and the verification stays on without the switch.
-  if (name == "peer-skip-client-san-verification" && !switch_text(value)) {
-    out.ignored.push_back(name + " (expected true or false)");
     return {};
   }
   if (!declared) {

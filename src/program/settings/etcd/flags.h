@@ -15,7 +15,6 @@ namespace witan::config {
 struct EtcdValue {
   std::string text;           // never empty; "true" or "false" for a switch; a list has commas
   std::string where;          // for errors: "--name", "ETCD_NAME", "etcd.yaml, line 3: name"
-  bool has_capitals = false;  // in its key in a file
 };
 
 struct EtcdFlags {

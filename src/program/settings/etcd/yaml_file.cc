@@ -64,7 +64,6 @@ class YamlReader {
   struct Field {
     size_t line = 0;
     const YamlNode* value = nullptr;
-    bool has_capitals = false;
   };
   using Fields = std::map<std::string, Field>;
 
@@ -96,7 +95,7 @@ class YamlReader {
         merged.push_back(node.children[end - 1]);
       } else {
         const std::string name = absl::AsciiStrToLower(key.text);  // etcd ignores the case
-        fields.emplace(name, Field{key.line, node.children[end - 1].get(), name != key.text});
+        fields.emplace(name, Field{key.line, node.children[end - 1].get()});
       }
     }
     for (const auto& other : merged) TRY(add_fields(fields, *other));
@@ -116,7 +115,6 @@ class YamlReader {
     TRY(spend(*field.value));
     YamlSetting setting{flag_of_key(section, key), field.value->text,
                         fmt::format("{}, line {}: {}", path_, field.line, key)};
-    setting.has_capitals = field.has_capitals;
     for (const auto& item : field.value->children) {
       TRY(spend(*item));
       setting.is_nested |= field.value->kind == YamlNode::Kind::Mapping || item->kind != YamlNode::Kind::Scalar;

@@ -14,7 +14,6 @@ struct YamlSetting {
   std::string text;           // as the flag would have it
   std::string where;          // "etcd.yaml, line 3: cert-file"
   bool is_nested = false;     // the value is neither a text nor a list of texts
-  bool has_capitals = false;  // in the key
 };
 
 // Errors: Invalid, beginning with `path` and the line: bad syntax, or a section that is no mapping.
