@@ -5,7 +5,7 @@
 #include <utility>
 
 #include <absl/strings/ascii.h>
-#include <absl/time/civil_time.h>
+#include <absl/time/time.h>
 #include <fmt/format.h>
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/status.hpp>
@@ -182,14 +182,9 @@ std::string_view http1_error_text(unsigned status) {
   }
 }
 
-// The names are listed here, because those of strftime() depend on the locale.
+// The names are English, because the server never calls setlocale().
 std::string http_date(WallTime time) {
-  constexpr std::string_view kDays = "MonTueWedThuFriSatSun";
-  constexpr std::string_view kMonths = "JanFebMarAprMayJunJulAugSepOctNovDec";
-  const absl::CivilSecond at = absl::CivilSecond(1970) + time.ms / 1000;
-  return fmt::format(
-      "{}, {:02} {} {} {:02}:{:02}:{:02} GMT", kDays.substr(3 * static_cast<size_t>(absl::GetWeekday(at)), 3), at.day(),
-      kMonths.substr(3 * static_cast<size_t>(at.month() - 1), 3), at.year(), at.hour(), at.minute(), at.second());
+  return absl::FormatTime("%a, %d %b %E4Y %H:%M:%S GMT", absl::FromUnixMillis(time.ms), absl::UTCTimeZone());
 }
 
 std::string encode_http1_head(const Http1Response& response, size_t body_bytes) {

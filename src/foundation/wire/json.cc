@@ -263,12 +263,11 @@ std::optional<Duration> parse_duration(std::string_view text) {
 }
 
 std::string time_text(WallTime time) {
-  const std::chrono::sys_seconds point(seconds(time.ms / 1000));
-  const auto day = std::chrono::floor<std::chrono::days>(point);
-  const std::chrono::year_month_day date(day);
-  const std::chrono::hh_mm_ss clock(point - day);
-  return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}Z", int{date.year()}, unsigned{date.month()},
-                     unsigned{date.day()}, clock.hours().count(), clock.minutes().count(), clock.seconds().count());
+  return absl::FormatTime("%E4Y-%m-%dT%H:%M:%SZ", absl::FromUnixMillis(time.ms), absl::UTCTimeZone());
+}
+
+std::string exact_time_text(WallTime time) {
+  return absl::FormatTime("%E4Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(time.ms), absl::UTCTimeZone());
 }
 
 std::string duration_text(Duration duration) {

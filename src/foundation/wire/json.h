@@ -143,5 +143,7 @@ std::optional<Duration> parse_duration(std::string_view text);
 std::string duration_text(Duration duration);
 // Formats in RFC 3339, in whole seconds: "2030-01-02T03:04:05Z".
 std::string time_text(WallTime time);
+// The same with milliseconds: "2030-01-02T03:04:05.678Z".
+std::string exact_time_text(WallTime time);
 
 }  // namespace witan::wire

@@ -2,10 +2,10 @@
 
 #include <absl/strings/numbers.h>
 #include <absl/strings/str_split.h>
-#include <absl/time/time.h>
 #include <algorithm>
 #include <array>
 #include <cstddef>
+#include "foundation/wire/json.h"
 
 namespace witan::archive {
 
@@ -15,12 +15,8 @@ constexpr std::array<std::string_view, 3> kSuffixes = {"full", "entries", "gap"}
 
 }  // namespace
 
-std::string exact_time_text(WallTime time) {
-  return absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(time.ms), absl::UTCTimeZone());
-}
-
 std::string text_of(const Point& point) {
-  return fmt::format("revision {} ({})", point.revision, exact_time_text(point.stamp));
+  return fmt::format("revision {} ({})", point.revision, wire::exact_time_text(point.stamp));
 }
 
 std::string FileName::text() const {

@@ -38,8 +38,6 @@ struct Point {
   friend bool operator==(const Point&, const Point&) = default;
 };
 
-// "2030-01-02T03:04:05.678Z"
-std::string exact_time_text(WallTime time);
 // "revision 7 (2030-01-02T03:04:05.678Z)"
 std::string text_of(const Point& point);
 

@@ -11,6 +11,7 @@
 #include "program/cli/recovery/archive_reading.h"
 #include "program/cli/recovery/backup_source.h"
 #include "services/undo/changes.h"
+#include "foundation/wire/json.h"
 
 namespace witan::server {
 
@@ -119,7 +120,7 @@ Result<node::Backup> read_archive(const Restore& options, env::Disk& disk, Resto
     }
   }
   for (const std::string& warning : warnings) report.text += fmt::format("warning: {}\n", printable(warning));
-  report.json.field("time", archive::exact_time_text(store.largest_stamp())).field("warnings", warnings);
+  report.json.field("time", wire::exact_time_text(store.largest_stamp())).field("warnings", warnings);
   return backup;
 }
 

@@ -45,10 +45,6 @@ Result<auth::Token> token_with_accessor(const AclCall& call, std::string_view ac
                      .modified = 1};
 }
 
-std::string token_time(int64_t ms) {
-  return absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(ms), absl::UTCTimeZone());
-}
-
 // Returns the id for `field` of a new token: `wanted` if that id is unused, or a random id if `wanted` is empty.
 // An id is never both an accessor and a secret, because accessors are public. An expired token with the id is removed
 // by `change`, because no client can delete such a token.
@@ -181,8 +177,8 @@ std::string token_json(const auth::Tables& tables, const auth::Token& token, boo
   out.field("Local", token.local)
       .optional("AuthMethod", token.method)
       .optional("GrantedTo", granted_user(tables, token))
-      .field("CreateTime", token_time(token.created_at_ms));
-  if (token.expires_at_ms != 0) out.field("ExpirationTime", token_time(token.expires_at_ms));
+      .field("CreateTime", wire::exact_time_text({token.created_at_ms}));
+  if (token.expires_at_ms != 0) out.field("ExpirationTime", wire::exact_time_text({token.expires_at_ms}));
   return finish_record(out, token.created, token.modified);
 }
 

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include <absl/strings/escaping.h>
-#include <absl/time/time.h>
 
 #include "core/store/feature_level.h"
 #include "foundation/base/credential_uri.h"
@@ -154,7 +153,7 @@ void AccessControl::audit(const AuditRecord& record) const {
   constexpr std::array<std::string_view, 3> kOutcomes = {"done", "denied", "failed"};
   wire::JsonWriter out;
   out.open('{').field(
-      "time", absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(loop_.wall().ms), absl::UTCTimeZone()));
+      "time", wire::exact_time_text(loop_.wall()));
   out.field("api", record.api).field("operation", record.operation);
   out.field("caller", auth::describe_subject(record.subject.substr(0, AuditRecord::kMaxTarget)));
   out.field("remote", record.remote).field("target", record.target.substr(0, AuditRecord::kMaxTarget));

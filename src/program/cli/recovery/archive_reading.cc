@@ -55,8 +55,8 @@ std::string describe_windows(uint64_t history, const std::vector<archive::Window
   json.open('{').field("history", name).key("covers").open('[');
   for (const auto& [first, last] : windows) {
     text += fmt::format("  {} to {}\n", text_of(first), text_of(last));
-    json.open('{').field("first_revision", first.revision).field("first_time", archive::exact_time_text(first.stamp));
-    json.field("last_revision", last.revision).field("last_time", archive::exact_time_text(last.stamp)).close('}');
+    json.open('{').field("first_revision", first.revision).field("first_time", wire::exact_time_text(first.stamp));
+    json.field("last_revision", last.revision).field("last_time", wire::exact_time_text(last.stamp)).close('}');
   }
   json.close(']').close('}');
   return text;

@@ -21,7 +21,7 @@ namespace {
 std::string history_line(const undo::Change& change, bool json) {
   std::string_view type = change.deleted ? "delete" : "put";
   if (change.only_acl) type = "acl";
-  const std::string time = change.time_ms == 0 ? "" : archive::exact_time_text({change.time_ms});
+  const std::string time = change.time_ms == 0 ? "" : wire::exact_time_text({change.time_ms});
   const bool is_cut = change.size > change.value.size();
   if (!json) {
     return fmt::format("{}\t{}\t{}\t{}\t{}{}\n", change.revision, time.empty() ? "-" : time, type,

@@ -155,7 +155,7 @@ class UndoRun {
     request_.memory_before = cluster.memory;
     if (has_backup) is_foreign_ = TRY(has_other_origin(cluster));
     const std::string time =
-        target.time_ms == 0 ? "" : fmt::format(" ({})", archive::exact_time_text({target.time_ms}));
+        target.time_ms == 0 ? "" : fmt::format(" ({})", wire::exact_time_text({target.time_ms}));
     return fmt::format("revision {}{}{}", target.revision, time, has_backup ? " of the backup" : "");
   }
 
