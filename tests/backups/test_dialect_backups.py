@@ -48,14 +48,6 @@ def test_etcds_tools_accept_the_snapshot_and_restore_has_all_of_it(tmp_path, key
             assert "/only-witan/" in witan("quota", "list", endpoints=server.endpoint)
 
 
-def test_an_earlier_feature_level_keeps_the_format_of_its_release(tmp_path):
-    options = harness.Options(env={"WITAN_MAX_FEATURE_LEVEL": "6"})
-    with harness.Cluster("etcd", 1, tmp_path, options, WitanAsEtcd) as cluster:
-        assert harness.etcdctl(cluster.endpoints, "snapshot", "save", str(tmp_path / "s.db")).code == 0
-        assert (tmp_path / "s.db").read_bytes().startswith(b"WITANSTO")
-        assert "feature level 9" in witan("archive", tmp_path / "archive", endpoints=cluster.endpoints, code=1)
-
-
 @pytest.mark.accept
 @pytest.mark.released
 def test_a_released_backup_command_saves_a_member_named_etcd(tmp_path):

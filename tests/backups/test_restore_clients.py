@@ -1,5 +1,6 @@
 """Clients that keep running through `witan restore`, `witan recover` and `consul snapshot restore`."""
 
+import contextlib
 import json
 import shutil
 
@@ -12,6 +13,7 @@ import harness
 import zk_client as zk
 from clients.client_agents import Agent
 from clients.commands import run_witan, witan
+from earlier import releases
 from waiting import eventually, wait_for
 
 
@@ -53,14 +55,15 @@ def test_clients_that_saw_a_lost_state_notice_the_restore(member, tmp_path):
     assert member.get(f"/v1/kv/mode?raw&index={seen}&wait=10m").text == "safe"
 
 
-@pytest.mark.parametrize("level", ["10", "11"])
+@pytest.mark.parametrize("level", [None, *releases.in_upgrade_run("10", "11")])
 def test_each_restore_begins_above_all_earlier_attempts(member, tmp_path, level):
     archive = tmp_path / "archive"
     member.kill()
     shutil.rmtree(member.data_dir)
-    member.options.extra = ("--max-feature-level", level)
-    tokens = [put(member.start().wait_ready(), "/lock")]
-    witan("archive", archive, "--once", endpoints=member.endpoint)
+    member.options.extra = ("--max-feature-level", level) if level else ()
+    with releases.previous_program() if level else contextlib.nullcontext():
+        tokens = [put(member.start().wait_ready(), "/lock")]
+        witan("archive", archive, "--once", endpoints=member.endpoint)
     member.options.extra = ()
     for attempt in range(4):
         if attempt == 2:  # the archive of a cluster whose revisions came from the clock
@@ -72,17 +75,6 @@ def test_each_restore_begins_above_all_earlier_attempts(member, tmp_path, level)
     assert tokens == sorted(set(tokens)) and tokens[-1] < 2**53
     report = restore(member, archive, "--bump-revision", 5, "--end-sessions=false")
     assert put(member, "/lock") == report["new_revision"] + 1
-
-
-def test_restore_of_an_older_state_serves_at_its_level(tmp_path):
-    with consul_server.cluster(1, tmp_path, "--max-feature-level=10") as cluster:
-        member = cluster[0]
-        witan("archive", tmp_path / "archive", "--once", endpoints=member.endpoint)
-        report = restore(member, tmp_path / "archive", "--end-sessions=false")
-        assert "second restore repeats fencing tokens" in report["client_warnings"][0]
-        first = put(member, "/a")
-        assert first == report["new_revision"] + 1
-        assert put(consul_server.restart(member), "/a") == first + 1
 
 
 @pytest.mark.parametrize("command", ["restore", "recover"])

@@ -84,13 +84,12 @@ def test_session_of_zookeeper_has_its_user_without_a_write(callers):
         eventually(lambda: console(callers.root, "sessions", kind="zookeeper").json["holders"] == expected)
 
 
-@pytest.mark.parametrize("level", [6, 7])
-def test_holder_without_access_control_is_an_address_from_level_7_on(make_consul, level):
-    server = make_consul(1, f"--max-feature-level={level}")[0]
+def test_holder_without_access_control_is_an_address(make_consul):
+    server = make_consul()[0]
     with access.Caller(server) as caller, caller.zookeeper() as connection:
         ids = [etcd_lock(caller), zookeeper_lock(connection), consul_lock(caller)]
         found = holders(caller)
-        assert [("address" in found[one], "user" in found[one]) for one in ids] == [(level == 7, False)] * 3
+        assert [("address" in found[one], "user" in found[one]) for one in ids] == [(True, False)] * 3
         requests = [{"kind": found[one]["kind"], "id": one} for one in ids]
         assert [ask(server.consul_listen, "end_session", one).status for one in requests] == [403, 403, 200]
         assert [ask(server.endpoint, "end_session", one).status for one in requests] == [200, 200, 404]

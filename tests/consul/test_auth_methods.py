@@ -174,9 +174,9 @@ def test_keys_rotate_and_a_silent_key_server_delays_only_unknown_keys(server, st
         assert status_of(new[0]) == 200 and waiting.result() == 500
 
 
-def test_a_secondary_below_the_feature_level_still_copies_and_ends_global_tokens(stack, tmp_path):
+def test_a_secondary_copies_and_ends_global_tokens_of_logins(stack, tmp_path):
     servers, seeds = [], []
-    for name, level in (("dc1", "10"), ("dc2", "9")):
+    for name in ("dc1", "dc2"):
         wan = harness.Port()
         stack.callback(wan.release)
         one = new_agent(stack, tmp_path, name, server=True, bootstrap_expect=1, datacenter=name,
@@ -184,7 +184,6 @@ def test_a_secondary_below_the_feature_level_still_copies_and_ends_global_tokens
                         acl=ACL | {"tokens": ACL["tokens"] | {"replication": ROOT}})
         one.settings["ports"] = {"http": one.consul_port.number, "dns": -1, "serf_lan": one.peer_port.number,
                                  "serf_wan": wan.number}
-        one.options.env["WITAN_MAX_FEATURE_LEVEL"] = level
         servers.append(one.start().wait_ready())
         seeds = [wan.address]
     primary, secondary = servers
@@ -195,9 +194,6 @@ def test_a_secondary_below_the_feature_level_still_copies_and_ends_global_tokens
     eventually(lambda: registers(secondary, token))
     secondary.ask("POST", "acl/logout", token=token)
     eventually(lambda: not registers(secondary, token))
-    assert "level 10" in secondary.send("PUT", "acl/auth-method", {"Name": "m", "Type": "jwt", "Config": OWN_KEYS}).text
-    secondary.options.env.clear()
-    secondary.restart()
     eventually(lambda: registers(secondary, templated))
     assert not registers(primary, templated)
 

@@ -10,6 +10,7 @@ import consul_server
 from clients.client_agents import Agent
 from clients.commands import run_witan, witan
 from consul_server import restart
+from earlier import releases
 from scenes.probed_servers import OK, Handler, checks, register, result, web_server
 from waiting import eventually
 
@@ -76,9 +77,12 @@ def test_registration_stores_no_secret_and_is_not_rewritten(make_consul, web):
     assert_no_revision_has_a_secret(follower)
 
 
+@pytest.mark.accept
+@pytest.mark.released
 @pytest.mark.parametrize("at_quota", [False, True])
 def test_upgrade_seals_the_stored_checks(make_consul, web, at_quota):
-    server = make_consul(1, "--max-feature-level=6")[0]
+    with releases.previous_program():
+        server = make_consul(1, "--max-feature-level=6")[0]
     register(server, "own", **web.definition)
     result(server, "own")
     session = server.put("/v1/session/create", {"Checks": ["own"]}).json["ID"]

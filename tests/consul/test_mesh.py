@@ -11,6 +11,7 @@ import harness
 from clients import consul_agents, mesh
 from clients.mesh import answer_at, consul, run
 from consul_server import call, restart
+from earlier import releases
 from foreign import access_consul
 from scenes import access
 from waiting import eventually
@@ -239,8 +240,11 @@ def test_key_of_the_authority_leaves_only_in_a_backup_and_needs_the_key_file(sce
     assert verifies(*scene.identity(server, "web"))
 
 
+@pytest.mark.accept
+@pytest.mark.released
 def test_root_has_no_key_until_the_feature_level_rises(scene, make_consul):
-    server = make_consul(1, "--max-feature-level=4")[0]
+    with releases.previous_program():
+        server = make_consul(1, "--max-feature-level=4")[0]
     before = server.get("/v1/connect/ca/roots").json
     assert "needs feature level 6" in server.get(LEAF + "web").text
     restart(server)

@@ -7,6 +7,7 @@ import pytest
 
 from clients.commands import witan
 from clients.dns_queries import dig
+from earlier import releases
 from scenes.secured_consul import ACL, ROOT, new_agent, start_server
 from waiting import eventually
 
@@ -40,10 +41,13 @@ def test_denial_binds_a_manager_of_acls_who_keeps_all_other_rights(stack, tmp_pa
     server.ask("PUT", "snapshot", server.send("GET", "snapshot", token=manager).body, manager)
 
 
+@pytest.mark.accept
+@pytest.mark.released
 def test_denial_begins_with_its_feature_level_and_earlier_writes_stay(stack, tmp_path):
     server = new_agent(stack, tmp_path, "s", server=True, bootstrap_expect=1)
     server.options.env = {"WITAN_MAX_FEATURE_LEVEL": "10"}
-    manager = token_with(server.start().wait_ready(), "manager", MANAGER)
+    with releases.previous_program():
+        manager = token_with(server.start().wait_ready(), "manager", MANAGER)
     server.ask("PUT", "kv/vault/key", "early", manager)
     for variables in ({}, {"WITAN_SNAPSHOT_ENTRIES": "1"}, {}):
         server.options.env = variables

@@ -79,11 +79,6 @@ def test_bad_quotas_are_refused(server):
     assert listed(server) == []
 
 
-def test_quota_needs_its_feature_level(tmp_path):
-    with consul_server.cluster(1, tmp_path, "--max-feature-level", "7") as cluster:
-        assert "needs feature level 8" in quota(cluster[0], "set", "/a/", "--keys", "1", code=1)
-
-
 def test_only_the_operator_sets_quotas_and_applications_see_their_own(recommended, shop):
     for prefix in ("/s", "/shop/", "/b/"):
         recommended.operator.witan("quota", "set", prefix, "--keys", "5")

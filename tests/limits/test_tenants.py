@@ -69,11 +69,6 @@ def test_history_fills_the_memory_of_a_prefix_for_each_api_until_a_compaction(se
     server.put("/v1/kv/a/key", "x" * 2000)
 
 
-def test_memory_limit_needs_its_feature_level(tmp_path):
-    with consul_server.cluster(1, tmp_path, "--max-feature-level", "10") as cluster:
-        assert "needs feature level 11" in run(cluster[0], "quota", "set", "/a/", "--memory", "1MiB", code=1)
-
-
 def test_each_kind_of_record_in_the_registry_can_be_limited(server):
     requests = {
         "services/web/": lambda name: ("PUT", "/v1/agent/service/register", {"Name": "web", "ID": name}),

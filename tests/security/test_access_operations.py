@@ -229,13 +229,6 @@ def test_operator_resets_the_password_of_root(secured, tmp_path):
     assert_rights_hold(callers, callers.server, app.token)
 
 
-def test_users_need_the_feature_level(make_consul):
-    with access.Caller(make_consul(1, "--max-feature-level=5", "--bcrypt-cost=4")[0]) as caller:
-        code, text = caller.refusal("UserAdd", name="root", password="p")
-        assert code == "FAILED_PRECONDITION" and "feature level" in text
-        assert not caller.call("AuthStatus").enabled
-
-
 def test_flood_of_logins_leaves_other_requests_served(secured):
     callers = secured()
     app = add_app(callers)

@@ -192,8 +192,3 @@ def test_trial_spans_members_and_restarts_and_shows_in_the_status(tmp_path):
         assert site.server.get("/v1/acl/roles").status == 401
         site.run("witan auth trial start")
         assert site.findings() == set()
-
-
-def test_trial_needs_its_feature_level(tmp_path):
-    with Site(tmp_path, 1, "--max-feature-level=6") as site:
-        assert "needs feature level 7" in site.run("witan auth trial start", code=1)

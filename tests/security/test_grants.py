@@ -161,7 +161,7 @@ def test_token_loses_its_access_with_its_user(recommended):
 
 
 def test_grant_below_the_latest_levels_gives_no_more_and_ends_with_its_user(make_recommended):
-    cluster = make_recommended(1, "--max-feature-level 11")
+    cluster = make_recommended(1, "--max-feature-level 13")
     for flags in ("--sessions", "--discover db"):
         assert "needs feature level 14" in cluster.operator.run(f"witan grant new {flags}", 1)
     for name, end in (("old", "delete"), ("changed", "passwd")):
@@ -325,10 +325,9 @@ def test_java_client_logs_in_with_the_shown_settings(recommended):
 @pytest.mark.long
 def test_grant_through_an_upgrade_a_full_quota_and_a_restore(make_recommended):
     cluster = make_recommended(start=False)
-    cluster.start("--max-feature-level 11")
+    cluster.start("--max-feature-level 13")
     operator, (member,) = cluster.operator, cluster.members
-    for flags in (CERTIFIED, ["--backup"], ["--compact"]):
-        assert "needs feature level 12" in operator.witan("grant", "app", *flags, code=1)
+    assert "needs feature level 14" in operator.witan("grant", "app", "--sessions", code=1)
     assert "app" not in operator.witan("auth", "role", "list")
     old = cluster.grant("app", "--write", "/app/")
     member.restart()

@@ -142,9 +142,9 @@ def test_writes_after_a_large_session_or_a_refused_session_are_kept(member, name
     releases.unpack(f"a93e439-{name}", member.directory)
     member.name, member.data_dir = name, member.directory / name
     member.initial_cluster = f"{name}={member.peer_port.address}"
-    for flags in (["--max-feature-level=2"], ["--max-feature-level=2"], [], []):
+    for flags in (["--max-feature-level=13"], ["--max-feature-level=13"], [], []):
         member.run(None, *flags).wait_ready()
-        assert member.level() == (2 if flags else releases.NEWEST_LEVEL)
+        assert member.level() == (13 if flags else releases.NEWEST_LEVEL)
         with client.Client(member.endpoint) as etcd:
             found = etcd.prefix(b"/w/")
             assert (found.count, etcd.prefix(b"won/").count, found.header.revision) == (znodes, 5, revision)
@@ -163,21 +163,20 @@ def test_directory_without_evidence_is_unchanged_until_the_flag_decides(member, 
     recover = ("recover", "--dry-run", "--data-dir", member.data_dir)
     assert "--written-by" in run_witan(*recover).stderr
     assert run_witan(*recover, "--written-by", release).returncode == 0
-    assert member.run(None, "--written-by", release, "--max-feature-level=3").wait_exit() == 2
+    assert member.run(None, "--written-by", release, "--max-feature-level=12").wait_exit() == 2
+    assert "stop all members" in member.output.text()
     assert contents() == before
     for flags in (["--written-by", release], []):
         member.run(None, *flags).wait_ready()
         assert f"\nwitan_sessions {sessions}\n" in consul_server.call(member.endpoint, "GET", "/metrics").text
 
 
-def test_held_level_is_shown_and_refuses_newer_features(member):
-    member.run(None, "--max-feature-level=2").wait_ready()
-    assert "needs feature level 4" in member.call("PUT", "/v1/session/create", {"TTL": "30s"}).text
+def test_held_level_is_shown(member):
+    member.run(None, "--max-feature-level=13").wait_ready()
     version = json.loads(run_witan("version", "--json").stdout)
     (status,) = json.loads(run_witan("status", "--json", "--endpoints", member.endpoint).stdout)["members"]
     assert (status["witan_version"], status["commit"]) == (version["version"], version["commit"])
-    assert (status["feature_level"], status["max_feature_level"]) == (2, 2)
+    assert (status["feature_level"], status["max_feature_level"]) == (13, 13)
     member.run(None).wait_ready()
-    member.put("/v1/session/create", {"TTL": "30s"})
     assert member.level() == version["feature_level"]
-    assert "never falls" in member.run(None, "--max-feature-level=2").wait_ready().output.text()
+    assert "never falls" in member.run(None, "--max-feature-level=13").wait_ready().output.text()

@@ -1,6 +1,7 @@
 """Clusters in which the previous release and this program run together (core C5). `./dev accept upgrade` runs them."""
 
 import contextlib
+import hashlib
 
 import pytest
 
@@ -85,6 +86,38 @@ def test_rolling_upgrade_and_rollback_under_load(tmp_path, release):
         else:
             cluster[0].run(release).wait_ready()
         cluster[0].run(None).wait_ready()
+
+
+@previous_release
+def test_rejected_upgrade_of_a_pinned_cluster_changes_nothing_and_a_full_stop_upgrades_it(tmp_path, release):
+    def contents():
+        files = (path for path in first.data_dir.rglob("*") if path.is_file() and path.name != "lock")
+        return {path: hashlib.sha256(path.read_bytes()).digest() for path in files}
+
+    with releases.members(3, tmp_path) as cluster:
+        first, second, third = cluster
+        for member in cluster:
+            member.run(release, "--max-feature-level=12")
+        for member in cluster:
+            member.wait_ready()
+        call(first, "Put", key=b"before")
+        first.stop()
+        before = contents()
+        assert first.run(None).wait_exit() == 1
+        assert "a rolling upgrade is not possible" in first.output.text()
+        assert contents() == before
+        call(second, "Put", key=b"meanwhile")
+        first.run(release, "--max-feature-level=12").wait_ready()
+        check_equal(cluster)
+
+        for member in cluster:
+            member.stop()
+        for member in (first, second):
+            member.run(None)
+        assert [member.wait_ready().level() for member in (first, second)] == [13, 13]
+        third.run(None).wait_ready()
+        eventually(lambda: all(member.level() == releases.NEWEST_LEVEL for member in cluster))
+        assert [call(third, "Range", key=key).count for key in (b"before", b"meanwhile")] == [1, 1]
 
 
 @previous_release

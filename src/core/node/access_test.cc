@@ -122,13 +122,5 @@ TEST_F(MemberAccess, ARevocationReachesAMemberInASnapshot) {
   EXPECT_FALSE(reads(cluster[2], "a"));
 }
 
-TEST(MemberAccessLevel, AChangeIsRefusedWhileAMemberHoldsAnOlderLevel) {
-  Cluster cluster(1, [](Options& options) { options.max_feature_level = store::kFeatureOfAccess - 1; });
-  cluster.start();
-  ASSERT_NE(cluster.leader(), nullptr);
-  const std::optional<Outcome> outcome = cluster.propose(cluster[0], store::AccessChange{change_of(1, true)});
-  EXPECT_TRUE(outcome && std::holds_alternative<NotApplied>(*outcome));
-}
-
 }  // namespace
 }  // namespace witan::node::access_test

@@ -9,7 +9,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "core/node/consensus/member_levels.h"
 #include "core/node/identity.h"
 #include "core/node/state/replay_check.h"
 #include "core/node/survivor.h"
@@ -80,42 +79,43 @@ TEST(LevelRise, SessionsOpenAfterProposalsHaveWaitedForTheFirstRise) {
   EXPECT_TRUE(is_done(cluster.propose(cluster[0], kOpen)));
 }
 
-TEST(LevelRise, ANewClusterWhoseLevelIsHeldAnswersItsFirstWrite) {
-  Cluster cluster(3);
-  cluster[2].set_max_feature_level(store::kFeatureOfGrants);
+// A limit below the minimum stands for a member of the previous release, whose operator has set that limit.
+TEST(LevelRise, NoWriteIsAcceptedWhileAMemberLimitsTheLevelBelowTheMinimum) {
+  Cluster cluster(3, [](Options& options) { options.max_feature_level = store::kMinFeatureLevel - 1; });
   cluster.start();
+  let_run(cluster);
+  restart(cluster, cluster[0], store::kFeatureLevel);
+  restart(cluster, cluster[1], store::kFeatureLevel);
+  EXPECT_FALSE(is_done(cluster.put(cluster[0], "k", "v")));
+  EXPECT_EQ(level_on_disk(cluster[0]), store::kMinFeatureLevel - 1);
+  restart(cluster, cluster[2], store::kFeatureLevel);
+  EXPECT_EQ(cluster.local(cluster[0], "k"), "");
   EXPECT_TRUE(is_done(cluster.put(cluster[0], "k", "v")));
-  EXPECT_EQ(level_on_disk(cluster[0]), store::kFeatureOfGrants);
 }
 
 TEST(LevelRise, OneMemberHoldsTheLevelAndNewerFeaturesAreRefused) {
-  Cluster cluster(3, [](Options& options) { options.max_feature_level = 2; });
+  const store::Txn newer{.despite_hold = true};
+  Cluster cluster(3, [](Options& options) { options.max_feature_level = store::kMinFeatureLevel; });
   cluster.start();
   let_run(cluster);
   restart(cluster, cluster[0], store::kFeatureLevel);
   restart(cluster, cluster[1], store::kFeatureLevel);
-  const auto refused = cluster.propose(cluster[0], kOfConsul);
-  EXPECT_THAT(std::get<NotApplied>(refused.value()).message, HasSubstr("needs feature level 4"));
-
-  restart(cluster, cluster[2], 4);
-  EXPECT_TRUE(is_done(cluster.propose(cluster[0], kOfConsul)));
-  EXPECT_EQ(level_on_disk(cluster[0]), 4u);
+  const auto refused = cluster.propose(cluster[0], newer);
+  EXPECT_THAT(std::get<NotApplied>(refused.value()).message, HasSubstr("needs feature level 14"));
   restart(cluster, cluster[2], store::kFeatureLevel);
-  EXPECT_EQ(level_on_disk(cluster[0]), store::kFeatureLevel);
+  EXPECT_TRUE(is_done(cluster.propose(cluster[0], newer)));
 }
 
-// n1 may have gone back to an older program while it is stopped.
-TEST(LevelRise, AStoppedMemberHoldsTheLevel) {
+// n1 may have gone back to the previous release while it is stopped.
+TEST(LevelRise, AQuorumReachesTheMinimumAndAStoppedMemberPreventsMore) {
   Cluster cluster(3, [](Options& options) { options.max_feature_level = 4; });
   cluster.start();
   let_run(cluster);
-  restart(cluster, cluster[0], store::kFeatureLevel);
-  restart(cluster, cluster[1], store::kFeatureLevel);
   cluster[0].kill();
-  let_run(cluster);
+  restart(cluster, cluster[1], store::kFeatureLevel);
   restart(cluster, cluster[2], store::kFeatureLevel);
-  EXPECT_TRUE(is_done(cluster.put(cluster[1], "k", "v")));
-  EXPECT_EQ(level_on_disk(cluster[1]), 4u);
+  EXPECT_TRUE(is_done(cluster.propose(cluster[1], kOfConsul)));
+  EXPECT_EQ(level_on_disk(cluster[1]), store::kMinFeatureLevel);
   restart(cluster, cluster[0], store::kFeatureLevel);
   EXPECT_EQ(level_on_disk(cluster[1]), store::kFeatureLevel);
 }
@@ -132,22 +132,8 @@ TEST(LevelRise, AMemberWithoutEvidenceTakesTheFirstLevelOfTheOthers) {
   EXPECT_EQ(level_on_disk(cluster[1]), 4u);
 }
 
-TEST(LevelRise, TheClockTellsTheTwoReleasesApart) {
-  EXPECT_EQ(MemberLevels::of_sender({}).limit, 2u);
-  EXPECT_EQ(MemberLevels::of_sender({.clock = WallTime{1}}).limit, 4u);
-  EXPECT_EQ(MemberLevels::of_sender({.clock = WallTime{1}, .levels = {.limit = 5, .first = 2}}).first, 2u);
-}
-
-TEST(LevelRise, OnlyAMemberOfTheOtherReleaseContradictsTheOperator) {
-  EXPECT_TRUE(MemberLevels::check_release({}, 0));
-  EXPECT_TRUE(MemberLevels::check_release({}, 2));
-  EXPECT_FALSE(MemberLevels::check_release({}, 4));
-  EXPECT_FALSE(MemberLevels::check_release({.clock = WallTime{1}}, 2));
-  EXPECT_TRUE(MemberLevels::check_release({.levels = {.limit = 5, .first = 2}}, 4));
-}
-
 TEST(ReplayCheckTest, ASingleMemberStopsIfItsReplayDiffers) {
-  Cluster cluster(1, [](Options& options) { options.max_feature_level = 4; });
+  Cluster cluster(1, [](Options& options) { options.max_feature_level = store::kMinFeatureLevel; });
   Member& member = cluster[0];
   cluster.start();
   ASSERT_TRUE(is_done(cluster.put(member, "k", "v")));
@@ -163,7 +149,7 @@ TEST(ReplayCheckTest, ASingleMemberStopsIfItsReplayDiffers) {
   EXPECT_THAT(member.fatal().value().message, HasSubstr("gives another state"));
   EXPECT_EQ(applied_of(member), other);
   ASSERT_TRUE(write_applied_state(member.disk(), "data", right));
-  EXPECT_EQ(level_on_disk(member), 4u);  // so the program that ran before still opens the directory
+  EXPECT_EQ(level_on_disk(member), store::kMinFeatureLevel);  // so the program that ran before still opens the directory
 }
 
 TEST(ReplayCheckTest, ATornOrForeignFileIsIgnored) {

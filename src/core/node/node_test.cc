@@ -489,9 +489,10 @@ TEST(Upkeep, AlarmRaisedByAClientIsNotClearedByTheLeader) {
 
 // ---- Digests (core S7) --------------------------------------------------------------------------
 
+const store::Put kFalseKey{.key = "false", .value = "v"};
+
 // Replaces the newest snapshot of a stopped member by another state at the same entry.
-void falsify_snapshot(Member& member,
-                      const std::vector<store::Body>& commands = {store::Put{.key = "false", .value = "v"}}) {
+void falsify_snapshot(Member& member, const std::vector<store::Command>& commands = {{.body = kFalseKey}}) {
   const std::string directory = member.options().data_dir + "/snapshots";
   auto files = wal::SnapshotFiles::open(member.disk(), directory, Logger());
   ASSERT_TRUE(files.has_value());
@@ -502,10 +503,7 @@ void falsify_snapshot(Member& member,
   ASSERT_TRUE(member.disk().remove(member.options().data_dir + "/applied"));
   store::Store other;
   uint64_t index = meta.index.value - commands.size();
-  for (const store::Body& body : commands) {
-    const Blob command = store::encode(store::Command{.header = {}, .body = body});
-    other.apply(++index, *store::decode(command.view()), false);
-  }
+  for (const store::Command& command : commands) other.apply(++index, command, false);
   for (const std::string& path : member.disk().paths()) {
     if (!path.starts_with(directory)) continue;
     ASSERT_TRUE(member.disk().remove(path));
@@ -520,8 +518,7 @@ void falsify_snapshot(Member& member,
 }
 
 // Starts a member with a wrong state in memory, while its disk has the correct one again.
-void restart_wrong_in_memory(Member& member,
-                             const std::vector<store::Body>& commands = {store::Put{.key = "false", .value = "v"}}) {
+void restart_wrong_in_memory(Member& member, const std::vector<store::Command>& commands = {{.body = kFalseKey}}) {
   member.kill();
   const testing::MemoryDisk sound = member.disk().copy();
   ASSERT_NO_FATAL_FAILURE(falsify_snapshot(member, commands));
@@ -585,12 +582,21 @@ class SessionNotes final : public ChangeListener {
   std::map<store::LeaseId, uint64_t> told;
 };
 
+// Returns the mark after which an empty state gives `id` to `open`. Its stamp is at most `latest`.
+store::Command mark_that_allocates(store::LeaseId id, const store::SessionOpen& open, WallTime latest) {
+  for (WallTime stamp = latest;; --stamp.ms) {
+    CHECK(latest.ms - stamp.ms < 60'000);
+    const store::Command mark{.header = {.feature_level = store::kFeatureLevel, .stamp = stamp}};
+    store::Store state;
+    state.apply(1, mark, false);
+    state.apply(2, {.body = open}, false);
+    if (state.lease(id)) return mark;
+  }
+}
+
 // This member has not applied the entries that moved and ended the sessions, but must report them to its connections.
 TEST(Digests, RebuiltStateReportsMovedAndEndedSessions) {  // core L5e
-  Cluster cluster(3, [](Options& options) {
-    with_snapshots(options);
-    options.max_feature_level = store::kFeatureOfFreshIds - 1;  // so that the wrong state allocates the same ids
-  });
+  Cluster cluster(3, with_snapshots);
   cluster.start();
   Member* leader = cluster.leader();
   ASSERT_NE(leader, nullptr);
@@ -601,13 +607,14 @@ TEST(Digests, RebuiltStateReportsMovedAndEndedSessions) {  // core L5e
   };
   leader->client().propose(Caller::member(), open, note);
   ASSERT_TRUE(cluster.run_until([&] { return moved != store::LeaseId(0); }));
+  const store::Command mark = mark_that_allocates(moved, open, cluster.loop().wall());
   leader->client().propose(Caller::member(), store::SessionAttach{.id = moved}, note);
   ASSERT_NO_FATAL_FAILURE(fill(cluster));
   Member& wrong = leader == &cluster[0] ? cluster[1] : cluster[0];
   // The first session is the one that was moved. The others only exist in the wrong state.
-  const store::Put sign{.key = "false", .value = "v"};
+  const store::LeaseGrant grant{.id = store::LeaseId(3)};
   ASSERT_NO_FATAL_FAILURE(
-      restart_wrong_in_memory(wrong, {open, open, store::LeaseGrant{.id = store::LeaseId(3)}, sign}));
+      restart_wrong_in_memory(wrong, {mark, {.body = open}, {.body = open}, {.body = grant}, {.body = kFalseKey}}));
   SessionNotes notes;
   wrong.client().listen(notes);
   ASSERT_EQ(cluster.local(wrong, "false"), "v");

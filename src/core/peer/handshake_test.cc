@@ -46,6 +46,19 @@ TEST(HandshakeTest, AReplacedDirectoryIsRefused) {
   expect_refused(caller, &kRecord, {"dir-new", "dir-b", "remove the member and add it again"});
 }
 
+TEST(HandshakeTest, AMemberBelowTheMinimumLevelIsRefusedButMayBeAskedForItsCluster) {
+  Hello self = kSelf;
+  self.min_peer_level = 13;
+  self.target = MemberId(0xb);
+  Greeting other = from_b();
+  for (const uint32_t level : {12, 13}) {
+    other.hello.feature_level = level;
+    EXPECT_EQ(refuse_caller(self, other, &kRecord, false).value_or("").contains("stop all members"), level == 12);
+    EXPECT_EQ(refuse_callee({.purpose = Purpose::Control, .hello = self}, other.hello, &kRecord).has_value(), level == 12);
+    EXPECT_FALSE(refuse_callee({.purpose = Purpose::Join, .hello = self}, other.hello, nullptr).has_value());
+  }
+}
+
 TEST(HandshakeTest, AnUnknownMemberIsAccepted) {
   EXPECT_FALSE(refuse_caller(kSelf, from_b(), nullptr, false).has_value());
   Greeting nobody = from_b();

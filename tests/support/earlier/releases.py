@@ -5,6 +5,7 @@ import json
 import lzma
 import shutil
 import subprocess
+import unittest.mock
 
 import pytest
 
@@ -26,6 +27,13 @@ def program(release):
     path = source(release) / "build" / "release" / "witan"
     assert path.exists(), f"there is no {path}; ./dev accept upgrade builds it"
     return str(path)
+
+
+@contextlib.contextmanager
+def previous_program():
+    """Servers and commands that start within this block run the previous release, which serves at every older level."""
+    with unittest.mock.patch.object(harness, "require_witan", lambda: program(PREVIOUS)):
+        yield
 
 
 def in_upgrade_run(*values):

@@ -69,7 +69,7 @@ TEST_F(GrantPlanTest, RefusesWhatALaterStepWouldRefuse) {
   EXPECT_THAT(plan(Add).error().message, HasSubstr("--sessions needs feature level 14"));
   state.issued.can_issue = false;
   request.wants_certificate = true;
-  EXPECT_THAT(plan(Add).error().message, HasSubstr("--certificate needs feature level 12"));
+  EXPECT_THAT(plan(Add).error().message, HasSubstr("etcd has no --certificate"));
 }
 
 TEST_F(GrantPlanTest, CompletesAnInterruptedGrantButAdoptsNoFurtherRight) {
