@@ -27,7 +27,7 @@ def test_missing_target_is_reported(text):
     ("docs/operate/a.md", "Members of 0.4.0 or earlier differ, and so does release 0.3.", 2),
     ("docs/learn/a.md", "`test_lock` and `LockTest.Waits` check that.", 2),
     ("docs/operate/a.md", "10.0.0.1, 0.0.0.0, libwitan.so.0.1.0, jetcd 0.8.6 and 0.5 s", 0),
-    ("docs/operate/older-releases.md", "Members of 0.4.0 differ.", 0),
+    ("docs/operate/upgrade.md", "Members of 0.4.0 differ.", 0),
     ("docs/internals/a.md", "`test_lock` checks 0.4.0.", 0),
 ])
 def test_users_pages_name_no_test_and_no_release(path, text, count):

@@ -15,7 +15,7 @@ _ROOTS = "src|tests|tools|docs|bench|fuzz|cmake|deploy|examples"
 _CITED = re.compile(rf"`((?:{_ROOTS})/[\w./*-]*|\w[\w/-]*\.(?:h|cc|md|py))`")
 _FUZZERS = re.compile(r"\bfuzzers? ((?:`\w+`(?:, | and )?)+)")
 _USERS_FOLDERS = ("docs/learn/", "docs/operate/", "docs/move/", "docs/reference/")
-_PAGES_OF_RELEASES = ("docs/operate/older-releases.md", "docs/operate/upgrade.md")
+_PAGES_OF_RELEASES = ("docs/operate/upgrade.md",)
 # Witan's releases are 0.N.0. The characters around the number exclude addresses and the names of the library.
 _RELEASE = re.compile(r"(?<![\w.])0\.\d+\.0(?![\d+]|\.\d)|(?<=release )0\.\d+")
 _TEST = re.compile(r"`(?:tests/[\w/.]+|test_\w+(?:\.py)?|\w+Test\.[\w*]+)`")
