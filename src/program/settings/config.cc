@@ -522,7 +522,7 @@ constexpr Setting kSettings[] = {
      [](Config& c, std::string_view t) { return set_bytes(c.history_bytes, t, 0); }},
     {"memory-quota", "SIZE",
      "maximum memory for data; writes that add data above it are refused; 0: no limit (default: half of the memory of "
-     "the machine or of its control group)",
+     "the machine, of its control group or of its ulimit)",
      [](Config& c, std::string_view t) { return store_parsed(parse_bytes(t), c.memory_quota); }},
     {"client-memory", "SIZE",
      "memory for the answers, requests and watches of all clients; at least 16MiB (default: an eighth to a half of the "

@@ -51,6 +51,21 @@ struct UpkeepTest : ::testing::Test {
                 Logger()};
 };
 
+TEST_F(UpkeepTest, DefaultQuotaIsNotLoweredBelowTheStoredData) {
+  const auto quota_after = [this](int64_t own_mib, int64_t kept_mib) {
+    const auto propose = [this](const store::Body& body, Function<void(bool)> /*done*/) { apply(body); };
+    const UpkeepOptions options{.settings = {.memory_quota_bytes = own_mib << 20}, .max_kept_quota = kept_mib << 20};
+    Upkeep(options, loop, {.propose = propose}, Logger()).lead(store);
+    return store.settings().memory_quota_bytes >> 20;
+  };
+  ASSERT_EQ(quota_after(16, 0), 16);
+  put("k", 3 * kMiB);
+  EXPECT_EQ(quota_after(2, 32), 16);
+  EXPECT_EQ(quota_after(2, 8), 8) << "the machine has become smaller";
+  EXPECT_EQ(quota_after(4, 32), 4) << "the data fits";
+  EXPECT_EQ(quota_after(2, 0), 2) << "the operator has set the quota";
+}
+
 TEST_F(UpkeepTest, NewLeaderProposesItsSettingsIfTheyDiffer) {  // core C3
   upkeep.lead(store);
   EXPECT_EQ(apply_proposals(), 1u);
