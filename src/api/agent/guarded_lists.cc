@@ -54,8 +54,8 @@ size_t GuardedLists::apply(const std::string& key, std::string_view service, con
   List& list = lists_.try_emplace(key, List{registry::InstanceGuard(rule_)}).first->second;
   const bool was_keeping = list.guard.kept() > 0;
   // Lists are filtered by rights. An instance that new rights hide must not count as lost, and must not be kept.
-  const bool hides_nothing_new = list.rights == facts.rights || facts.sight == api::consul::kSeesAll ||
-                                 facts.sight == list.sight;
+  const bool hides_nothing_new =
+      list.rights == facts.rights || facts.sight == api::consul::kSeesAll || facts.sight == list.sight;
   if (!hides_nothing_new) {
     list.guard = registry::InstanceGuard(rule_);
     list.usable.clear();

@@ -102,8 +102,8 @@ void access_check(Service& service, CallKey call, std::string_view message) {
     if (!exists && question.user != auth::kAnonymousRole) return service.fail(call, Error::UserNotFound);
     const std::string subject = exists ? auth::user_subject(question.user, 0) : "";
     Verdict verdict = judge_rights(service.access().judge(), subject, question, service.access().now());
-    const bool is_only_for_root = store::has_member_settings({.begin = question.key, .single = true}) &&
-                                  question.verb == auth::Verb::Write;
+    const bool is_only_for_root =
+        store::has_member_settings({.begin = question.key, .single = true}) && question.verb == auth::Verb::Write;
     if (verdict.acls_count && is_only_for_root) verdict = {false, "only root may change the settings of the members"};
     verdict.acls_count ? judge_acls(service, call, subject, question, std::move(verdict))
                        : reply_verdict(service, call, verdict);

@@ -149,7 +149,8 @@ TEST(ReplayCheckTest, ASingleMemberStopsIfItsReplayDiffers) {
   EXPECT_THAT(member.fatal().value().message, HasSubstr("gives another state"));
   EXPECT_EQ(applied_of(member), other);
   ASSERT_TRUE(write_applied_state(member.disk(), "data", right));
-  EXPECT_EQ(level_on_disk(member), store::kMinFeatureLevel);  // so the program that ran before still opens the directory
+  EXPECT_EQ(level_on_disk(member),
+            store::kMinFeatureLevel);  // so the program that ran before still opens the directory
 }
 
 TEST(ReplayCheckTest, ATornOrForeignFileIsIgnored) {

@@ -26,9 +26,7 @@ std::optional<store::Command> command_in(const raft::Entry& entry) {
   return command ? std::optional(std::move(*command)) : std::nullopt;
 }
 
-std::optional<uint32_t> mark_in(const raft::Entry& entry) {
-  return command_in(entry).and_then(store::marked_level);
-}
+std::optional<uint32_t> mark_in(const raft::Entry& entry) { return command_in(entry).and_then(store::marked_level); }
 
 bool stops_older_release(const raft::Entry& entry) {
   return entry.kind == raft::EntryKind::Command && store::needed_level(entry.data.view()) > kOlder;

@@ -339,8 +339,8 @@ void Node::Core::assemble(raft::Initial initial, std::unique_ptr<store::Store> s
   const StateRemotes to_state{.state = {environment.loop, environment.state_loop, *state},
                               .outcomes = {environment.loop, environment.state_loop, state->outcomes()}};
   Rng rng(environment.seed);
-  consensus = std::make_unique<Consensus>(consensus_options(), std::move(initial), environment.loop, *log,
-                                          *transfer, to_state, rng.fork("raft"), Logger(&consensus_log, "node"));
+  consensus = std::make_unique<Consensus>(consensus_options(), std::move(initial), environment.loop, *log, *transfer,
+                                          to_state, rng.fork("raft"), Logger(&consensus_log, "node"));
   to_consensus.emplace(environment.state_loop, environment.loop, *consensus);
   make_peers(rng.fork("peer"));
   consensus->connect(*peers);
@@ -453,7 +453,7 @@ void Node::check_start(Function<void(const std::string&)> on_wait, Function<void
   Core& core = *core_;
   founding::StartCheck::Parts parts{core.options,     core.environment, core.consensus->finder_options(),
                                     *core.peers,      core.identity,    core.consensus->configuration(),
-                                    core.incarnation, core.has_run, core.is_below_min_level};
+                                    core.incarnation, core.has_run,     core.is_below_min_level};
   core.start_check.emplace(std::move(parts), std::move(on_wait), std::move(done));
 }
 

@@ -70,7 +70,7 @@ struct Options {
   Duration auto_compaction = seconds(3600);
   int64_t history_bytes = int64_t{1} << 30;
   int64_t memory_quota = 0;                         // 0: none
-  int64_t max_kept_quota = 0;  // as in UpkeepOptions
+  int64_t max_kept_quota = 0;                       // as in UpkeepOptions
   env::ClusterTime cluster_time{};                  // shared with the APIs
   env::MemoryBudget client_memory;                  // shared with the APIs
   bool enforce_znode_quotas = false;                // writes above a hard ZooKeeper quota are refused

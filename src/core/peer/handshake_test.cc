@@ -54,7 +54,8 @@ TEST(HandshakeTest, AMemberBelowTheMinimumLevelIsRefusedButMayBeAskedForItsClust
   for (const uint32_t level : {12, 13}) {
     other.hello.feature_level = level;
     EXPECT_EQ(refuse_caller(self, other, &kRecord, false).value_or("").contains("stop all members"), level == 12);
-    EXPECT_EQ(refuse_callee({.purpose = Purpose::Control, .hello = self}, other.hello, &kRecord).has_value(), level == 12);
+    EXPECT_EQ(refuse_callee({.purpose = Purpose::Control, .hello = self}, other.hello, &kRecord).has_value(),
+              level == 12);
     EXPECT_FALSE(refuse_callee({.purpose = Purpose::Join, .hello = self}, other.hello, nullptr).has_value());
   }
 }

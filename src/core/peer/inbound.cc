@@ -112,7 +112,7 @@ void Inbound::refuse(const std::string& why, const std::optional<env::Address>& 
   const bool removed = context_.removed.contains(from()) && caller_.hello.cluster_id == self.cluster_id &&
                        caller_.hello.target == self.member;
   link_.send(original ? make_frame(FrameType::Original, original->text())
-                                        : make_frame(removed ? FrameType::Removed : FrameType::Refuse, why));
+                      : make_frame(removed ? FrameType::Removed : FrameType::Refuse, why));
   link_.close_after_flush();
 }
 

@@ -35,7 +35,7 @@ struct Hello {
   uint32_t max_protocol = 1;
   uint32_t feature_level = 1;   // the highest level of the sender's program
   uint32_t min_peer_level = 0;  // not sent: the lowest feature_level that this member accepts in another member
-  uint64_t cluster_id = 0;  // 0, with member 0: a joining member, which may only ask for the members
+  uint64_t cluster_id = 0;      // 0, with member 0: a joining member, which may only ask for the members
   MemberId member;
   MemberId target;  // the member that the caller wants to reach; 0 when joining
   std::string directory_uuid;

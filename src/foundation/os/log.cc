@@ -69,8 +69,7 @@ class LevelWord final : public spdlog::custom_flag_formatter {
 };
 
 std::string json_payload(std::string_view module, std::string_view message) {
-  return fmt::format(R"("module":{},"message":{})", json_string(module),
-                     printable_lines(json_string(message)));
+  return fmt::format(R"("module":{},"message":{})", json_string(module), printable_lines(json_string(message)));
 }
 
 class SpdlogSink final : public LogSink {

@@ -34,10 +34,9 @@ TEST(Log, TextLinesHaveTimeLevelAndModule) {
 TEST(Log, JsonFieldsAreEscaped) {
   const std::string text =
       logged(LogFormat::Json, LogLevel::Debug, [](const Logger& log) { log.warn("say \"a\\b\" {}", "%v\n"); });
-  EXPECT_THAT(text,
-              testing::MatchesRegex(
-                  R"(\{"time":"[^"]*Z","level":"warn","module":"wal","message":"say \\"a\\\\b\\" %v\\n"\})"
-                  "\n"));
+  EXPECT_THAT(text, testing::MatchesRegex(
+                        R"(\{"time":"[^"]*Z","level":"warn","module":"wal","message":"say \\"a\\\\b\\" %v\\n"\})"
+                        "\n"));
 }
 
 TEST(Log, LinesBelowTheLevelAreDropped) {

@@ -6,12 +6,12 @@
 #include <vector>
 #include "foundation/base/coding.h"
 #include "foundation/base/printable.h"
+#include "foundation/wire/json.h"
 #include "program/archive/full_backup.h"
 #include "program/cli/cluster/progress.h"
 #include "program/cli/recovery/archive_reading.h"
 #include "program/cli/recovery/backup_source.h"
 #include "services/undo/changes.h"
-#include "foundation/wire/json.h"
 
 namespace witan::server {
 

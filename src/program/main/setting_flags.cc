@@ -85,7 +85,7 @@ Result<> apply_configuration_file(config::Config& config, const GivenSettings& a
 
 // Later sources override earlier ones: file, environment, flags. `arguments` has only the flags that were given.
 Result<config::Config> apply_sources(config::Config config, const GivenSettings& arguments,
-                                          const config::ConfigSources& sources) {
+                                     const config::ConfigSources& sources) {
   config.refusals = sources.refusals;
   TRY(apply_configuration_file(config, arguments, sources));
   TRY(apply_environment(config, sources, arguments.known()));

@@ -153,9 +153,9 @@ struct Config {
   // Set for `consul agent -server`, unless WITAN_ variables name the members or the peer port of a single server. If
   // the seeds are all expected servers, `initial_cluster` has them; otherwise `initial_cluster` has only this member.
   std::optional<Founding> founding;
-  std::optional<ClientAgentConfig> client_agent;      // none: the process is a member
-  std::optional<OwnAddress> own_address;              // none: the settings name the advertised address
-  std::set<std::string> given;                        // the names of the settings that apply_setting() has stored
+  std::optional<ClientAgentConfig> client_agent;  // none: the process is a member
+  std::optional<OwnAddress> own_address;          // none: the settings name the advertised address
+  std::set<std::string> given;                    // the names of the settings that apply_setting() has stored
   std::string name = "n1";
   std::string data_dir = "witan-data";
   // The data directories that the configuration of ZooKeeper or Consul names.

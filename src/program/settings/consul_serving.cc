@@ -37,7 +37,8 @@ void warn_of_value(AgentSettings& settings, std::string_view key, std::string_vi
 void merge_body_limit(AgentSettings& settings, size_t& limit, const std::string& key, const wire::Json& value) {
   const auto wanted = value.number<size_t>();
   limit = std::min(wanted, kLargestConsulBody);
-  if (limit != wanted) warn_of_value(settings, key, fmt::format("the limit is {} bytes, which is the highest one", limit));
+  if (limit != wanted)
+    warn_of_value(settings, key, fmt::format("the limit is {} bytes, which is the highest one", limit));
 }
 
 bool is_free_header(const std::string& name, const std::string& value) {

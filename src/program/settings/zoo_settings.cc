@@ -312,9 +312,10 @@ Result<> apply_zoo_setting(ZooSettings& settings, const WrittenSetting& written)
     return fail(Code::Invalid, fmt::format("{}: {}: {}", written.where, written.name, why));
   };
   if (const std::string spelling = missing_spelling(written); !spelling.empty()) {
-    return refuse(fmt::format("ZooKeeper ignores this spelling, and ACLs hold the names that result. Write {} to apply "
-                              "the setting, or remove it",
-                              spelling));
+    return refuse(
+        fmt::format("ZooKeeper ignores this spelling, and ACLs hold the names that result. Write {} to apply "
+                    "the setting, or remove it",
+                    spelling));
   }
   const bool is_quorum_switch = written.name.starts_with("quorum.auth.") && written.name.ends_with("Sasl");
   if (is_quorum_switch && parse_bool(written.value).value_or(true)) {

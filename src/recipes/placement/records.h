@@ -153,8 +153,8 @@ struct DrainRecord {
 
 struct ControllerRecord {
   std::string name;
-  std::string problem{};       // of the last plan
-  bool idle = false;           // with weights or a planner of its own: the plan is carried out
+  std::string problem{};  // of the last plan
+  bool idle = false;      // with weights or a planner of its own: the plan is carried out
 };
 
 // Errors: Invalid, with the limit that is exceeded.

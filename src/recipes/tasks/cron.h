@@ -33,7 +33,7 @@ class Cron {
   std::optional<int64_t> search(int64_t minute) const;
 
   std::array<uint64_t, 5> fields_{};  // one bit for each minute, hour, day of the month, month and day of the week
-  bool has_starred_day_ = false;  // one of the two fields for days starts with "*"
+  bool has_starred_day_ = false;      // one of the two fields for days starts with "*"
 };
 
 }  // namespace witan::tasks

@@ -154,8 +154,7 @@ void LiveView::apply(const store::ChangeBatch& batch) {
 // The store of a client agent is private, and the agent publishes no secrets.
 CheckSeal LiveView::present_seal() const {
   if (options_.client_agent) return {};
-  return {.active = true,
-          .secret = client_.judge().tables().settings.sealing_secret};
+  return {.active = true, .secret = client_.judge().tables().settings.sealing_secret};
 }
 
 void LiveView::update_seal() {

@@ -74,25 +74,12 @@ TEST(Visibility, IsEqualOnlyForEqualBodies) {
   env::PeerInfo agent;
   agent.alpn = kInternalProtocol;
   Rng rng(1);
-  for (const std::string path : {"health/service/web",
-                                 "health/service/WEB?witan-guard=header",
-                                 "health/checks/web",
-                                 "health/connect/web",
-                                 "health/node/w",
-                                 "health/state/any",
-                                 "catalog/service/web",
-                                 "catalog/connect/web?witan-guard=header",
-                                 "catalog/services?filter=ServicePort==1",
-                                 "catalog/nodes",
-                                 "catalog/node/w",
-                                 "catalog/node-services/db",
-                                 "session/list",
-                                 "session/node/w",
-                                 "kv/?keys",
-                                 "kv/w?recurse",
-                                 "kv/a/?recurse",
-                                 "internal/agent/extract?service=web&witan-guard=header",
-                                 "internal/agent/extract?service=web&connect=web"}) {
+  for (const std::string path :
+       {"health/service/web", "health/service/WEB?witan-guard=header", "health/checks/web", "health/connect/web",
+        "health/node/w", "health/state/any", "catalog/service/web", "catalog/connect/web?witan-guard=header",
+        "catalog/services?filter=ServicePort==1", "catalog/nodes", "catalog/node/w", "catalog/node-services/db",
+        "session/list", "session/node/w", "kv/?keys", "kv/w?recurse", "kv/a/?recurse",
+        "internal/agent/extract?service=web&witan-guard=header", "internal/agent/extract?service=web&connect=web"}) {
     wire::Http1Request http;
     http.method = "GET";
     http.target = "/v1/" + path;

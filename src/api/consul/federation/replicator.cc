@@ -145,11 +145,12 @@ void Replicator::fetch() {
   hash_secrets();
   const std::string token = context_.gate.settings().replication_token;
   // A primary datacenter of 0.6.0 shares all roles and logins only on request.
-  Forwarded request{.datacenter = context_.live.view().options().primary(),
-                    .path = std::string(kReplicaPath),
-                    .parameters = {{"tables", tables_version_}, {"keys", keys_version_}, {"roles", "all"}, {"logins", "true"}},
-                    .headers = token_header(token),
-                    .wait = kReplicaWait};
+  Forwarded request{
+      .datacenter = context_.live.view().options().primary(),
+      .path = std::string(kReplicaPath),
+      .parameters = {{"tables", tables_version_}, {"keys", keys_version_}, {"roles", "all"}, {"logins", "true"}},
+      .headers = token_header(token),
+      .wait = kReplicaWait};
   request_ = send_to_datacenter(context_, std::move(request),
                                 [this, token](Result<Reply> reply) { on_fetched(token, std::move(reply)); });
 }

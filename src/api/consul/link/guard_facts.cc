@@ -61,10 +61,8 @@ std::optional<GuardFacts> GuardFacts::read(const wire::Json& object, std::string
   if (!in) return {};
   const wire::Texts listed = in["usable"].texts();
   const wire::Texts out = in["withdrawn"].texts();
-  return GuardFacts{{listed.begin(), listed.end()},
-                    {out.begin(), out.end()},
-                    std::string(rights_header),
-                    in["sight"].text()};
+  return GuardFacts{
+      {listed.begin(), listed.end()}, {out.begin(), out.end()}, std::string(rights_header), in["sight"].text()};
 }
 
 std::string guard_facts_field(const View& view, std::string_view service, const Request& request) {

@@ -208,8 +208,7 @@ void continue_restore(Context& context, const std::shared_ptr<RestoreJob>& job, 
 // revision rises first, so that no index of a restored entry goes back (core B5).
 void raise_and_restore(Context& context, const std::shared_ptr<RestoreJob>& job, Respond respond) {
   const store::Revision saved(static_cast<int64_t>(std::min<uint64_t>(job->reader.meta().index, INT64_MAX)));
-  const bool raises =
-      saved > context.live.view().revision();
+  const bool raises = saved > context.live.view().revision();
   // An attempt that stopped half-way has raised the revision, but not yet the indexes of all entries.
   const bool was_raised = context.member->view().skipped.contains(saved);
   job->restoration.emplace(job->reader.records(), raises || was_raised ? saved : store::Revision(0));

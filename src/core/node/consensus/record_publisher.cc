@@ -57,8 +57,7 @@ void RecordPublisher::send(bool address_recorded) {
   if (driver_.is_leader()) {
     if (status.ready_to_serve) membership_.record(driver_.self(), *record_, [](Result<>) {});
   } else if (status.leader != kNoMember) {
-    calls_.call_leader(CallKind::Publish, peer::Priority::Control, encode(*record_), timeout,
-                       [](Result<Blob>) {});
+    calls_.call_leader(CallKind::Publish, peer::Priority::Control, encode(*record_), timeout, [](Result<Blob>) {});
   } else if (!address_recorded) {
     // The leader may have moved, too. Any member that knows the leader relays the record.
     for (const raft::Member& member : driver_.raft().configuration().members) {

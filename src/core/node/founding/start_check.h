@@ -34,7 +34,7 @@ class StartCheck {
     Identity& identity;
     raft::Configuration members;  // at the start
     uint64_t incarnation = 0;
-    bool has_run = false;  // the member has seen an election, so its first start is over
+    bool has_run = false;             // the member has seen an election, so its first start is over
     bool is_below_min_level = false;  // neither the snapshot nor the log has store::kMinFeatureLevel
   };
 

@@ -24,8 +24,7 @@ inline Blob encode_for(const Caller& caller, const store::Body& body) {
                            std::holds_alternative<store::SessionOpen>(body) ||
                            std::holds_alternative<store::SessionAttach>(body);
   std::string_view remote;
-  if (sets_holder)
-    remote = caller.remote.substr(0, store::LeaseHolder::kMaxAddress);
+  if (sets_holder) remote = caller.remote.substr(0, store::LeaseHolder::kMaxAddress);
   return store::encode(store::Command{.header = {.session = caller.session,
                                                  .attach_generation = caller.generation,
                                                  .principals = caller.principals,

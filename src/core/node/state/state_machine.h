@@ -77,7 +77,7 @@ struct StateMachineOptions {
   Duration idle_scan = seconds(60);  // interval of the search for idle containers and TTL znodes
   size_t read_slice = 4096;          // keys that a read examines in its first slice, in less than a millisecond
   uint32_t max_feature_level = store::kFeatureLevel;
-  int64_t max_kept_quota = 0;  // as in UpkeepOptions
+  int64_t max_kept_quota = 0;           // as in UpkeepOptions
   bool first_level_is_certain = false;  // by a mark or by the operator, so the reports of other members do not count
   Duration slow_request{};              // see RequestTimes
   Observer* observer = nullptr;

@@ -152,8 +152,7 @@ void AccessControl::audit(const AuditRecord& record) const {
   if (!audits()) return;
   constexpr std::array<std::string_view, 3> kOutcomes = {"done", "denied", "failed"};
   wire::JsonWriter out;
-  out.open('{').field(
-      "time", wire::exact_time_text(loop_.wall()));
+  out.open('{').field("time", wire::exact_time_text(loop_.wall()));
   out.field("api", record.api).field("operation", record.operation);
   out.field("caller", auth::describe_subject(record.subject.substr(0, AuditRecord::kMaxTarget)));
   out.field("remote", record.remote).field("target", record.target.substr(0, AuditRecord::kMaxTarget));

@@ -154,8 +154,7 @@ class UndoRun {
     request_.seen = cluster.current;
     request_.memory_before = cluster.memory;
     if (has_backup) is_foreign_ = TRY(has_other_origin(cluster));
-    const std::string time =
-        target.time_ms == 0 ? "" : fmt::format(" ({})", wire::exact_time_text({target.time_ms}));
+    const std::string time = target.time_ms == 0 ? "" : fmt::format(" ({})", wire::exact_time_text({target.time_ms}));
     return fmt::format("revision {}{}{}", target.revision, time, has_backup ? " of the backup" : "");
   }
 
@@ -327,9 +326,9 @@ class UndoRun {
   uint64_t backup_cluster_ = 0;  // as in BackupState
   undo::UndoRequest request_;
   undo::Forecast forecast_;
-  size_t expected_ = 0;                     // the writes in the preview
-  std::string last_page_;                   // the cursor of the last page in the preview
-  bool has_recipes_ = false;                // the plan restores a deleted recipe
+  size_t expected_ = 0;       // the writes in the preview
+  std::string last_page_;     // the cursor of the last page in the preview
+  bool has_recipes_ = false;  // the plan restores a deleted recipe
   bool is_foreign_ = false;
   std::string rescue_file_;
   std::set<undo::ParentNote> noted_parents_;

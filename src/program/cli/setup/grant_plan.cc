@@ -288,7 +288,8 @@ class GrantPlanner {
     }
     if (request_.wants_certificate && !own_tokens_.empty() &&
         std::ranges::none_of(own_tokens_, &StoredToken::is_linked)) {
-      warn("the token of {} is not linked to its user, so the certificate's rights in Consul's API need --renew", name_);
+      warn("the token of {} is not linked to its user, so the certificate's rights in Consul's API need --renew",
+           name_);
     }
   }
 

@@ -13,8 +13,8 @@
 namespace witan::config {
 
 struct EtcdValue {
-  std::string text;           // never empty; "true" or "false" for a switch; a list has commas
-  std::string where;          // for errors: "--name", "ETCD_NAME", "etcd.yaml, line 3: name"
+  std::string text;   // never empty; "true" or "false" for a switch; a list has commas
+  std::string where;  // for errors: "--name", "ETCD_NAME", "etcd.yaml, line 3: name"
 };
 
 struct EtcdFlags {

@@ -10,10 +10,10 @@
 namespace witan::config {
 
 struct YamlSetting {
-  std::string flag;           // "peer-cert-file" for the key cert-file in peer-transport-security
-  std::string text;           // as the flag would have it
-  std::string where;          // "etcd.yaml, line 3: cert-file"
-  bool is_nested = false;     // the value is neither a text nor a list of texts
+  std::string flag;        // "peer-cert-file" for the key cert-file in peer-transport-security
+  std::string text;        // as the flag would have it
+  std::string where;       // "etcd.yaml, line 3: cert-file"
+  bool is_nested = false;  // the value is neither a text nor a list of texts
 };
 
 // Errors: Invalid, beginning with `path` and the line: bad syntax, or a section that is no mapping.

@@ -41,7 +41,8 @@ Call<client::Listing> list_schedules_call(const TaskQueueState& state) {
   };
 }
 
-Result<std::vector<TaskScheduleInfo>> task_schedule_infos(const tasks::Keys& keys, const Result<client::Listing>& read) {
+Result<std::vector<TaskScheduleInfo>> task_schedule_infos(const tasks::Keys& keys,
+                                                          const Result<client::Listing>& read) {
   if (!read) return read.error();
   std::vector<TaskScheduleInfo> infos;
   for (const client::KeyValue& kv : read->kvs) {
