@@ -123,7 +123,7 @@ MODULES = {
         (*headers("core/store", "history_builder", "path", "store"), "api/etcd/snapshot_container.h"), ("protobuf",)
     ),
     "program/archive": Module(
-        (BASE, ENV, AUTH, "foundation/proto"),
+        (BASE, ENV, WIRE, AUTH, "foundation/proto"),
         headers("core/store", "snapshot", "stamp_lead", "store"),
         ("protobuf", "zstd"),
     ),

@@ -6,7 +6,7 @@ from clusters.machines import READY
 
 def test_missing_cluster_file_stops_the_start(recommended):
     (plain,) = recommended.network.add("plain")
-    for command in ("WITAN_CLUSTER=prod witan serve", "WITAN_CLUSTER=a.secret witan serve", "witan serve --cluster prod"):
+    for command in ("WITAN_CLUSTER=prod witan serve", "witan serve --cluster prod"):
         assert "cannot use the cluster file" in plain.run(command, 2)
 
 

@@ -112,7 +112,8 @@ def test_logins_work_at_and_from_a_member_with_a_wrong_clock(make_recommended, c
         headers = {"Authorization": admin.consul("PUT", "/v1/acl/token", wanted, wrong).json["SecretID"]}
         for member in (wrong, sound):
             assert app.https(2379, "POST", "/v3/kv/range", {"key": "YQ=="}, headers, member).status == 200
-        (problem,) = (one["text"] for one in conditions.problems_in(json.loads(app.witan("status", "--json", code=None))))
+        status = json.loads(app.witan("status", "--json", code=None))
+        (problem,) = (one["text"] for one in conditions.problems_in(status))
         assert problem.startswith("the clock of n1 differs")
 
 

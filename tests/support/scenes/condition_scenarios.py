@@ -16,6 +16,7 @@ import grpc
 import client
 from clients import certificates
 from clusters import hosts, lasting_faults
+from clusters.machines import READY
 from clusters.recommended import Recommended
 from scenes.condition_bed import scenario
 from waiting import eventually
@@ -467,12 +468,29 @@ def open_server_listens_beyond_loopback(bed):
     bed.words += ["--user", "root:secret"]
 
 
-@scenario("settings_not_stored", "root_password_reset", "access_trial")
+@scenario("settings_not_stored")
+def initial_entry_meets_an_alarm(bed):
+    def set_alarm(action):
+        with machine.inside(), client.Client("127.0.0.1:2379") as etcd:
+            etcd.call("Alarm", action=action, alarm="CORRUPT", memberID=1)
+
+    (machine,) = bed.members = bed.network.add("agent")
+    bed.asker, bed.words = machine, ["--endpoints", "127.0.0.1:2379"]
+    machine.variables |= {"WITAN_ETCD_LISTEN": "127.0.0.1:2379", "WITAN_METRICS_LISTEN": "0.0.0.0:2381"}
+    line = "witan consul agent -server -bootstrap-expect 1 -bind 127.0.0.1 -data-dir data"
+    machine.start(line)
+    machine.logs(READY)
+    set_alarm("ACTIVATE")
+    machine.stop()
+    machine.start(line + """ -hcl 'config_entries { bootstrap { kind = "service-defaults", name = "web" } }'""")
+    yield "settings_not_stored"
+    set_alarm("DEACTIVATE")
+
+
+@scenario("root_password_reset", "access_trial")
 def access_control_is_being_set_up(bed):
     (bed.network.folder / "password").write_text("a long password")
     reset = f"--reset-root-password-file {bed.network.folder}/password"
-    bed.start_by_hand(f"{reset} --max-feature-level 4")
-    yield "settings_not_stored"
     bed.start_by_hand(reset)
     yield "root_password_reset"
     bed.start_by_hand()

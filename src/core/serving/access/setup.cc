@@ -106,7 +106,7 @@ void AccessSetup::plan(const auth::Tables& tables, auth::Change& change) {
 
 void AccessSetup::on_changed(const Result<>& changed) {
   if (!changed) {
-    // The first attempt of a new cluster can precede the mark of its feature level, so only a retry is logged.
+    // The first attempt of a new cluster can precede its first leader, so only a retry is logged.
     const bool is_retry = std::exchange(has_failed_, true);
     if (is_retry && !stopped_)
       failure_.raise("the settings of access control are not stored yet: {}", changed.error().message);
