@@ -284,15 +284,15 @@ Parsed<void> set_log_level(Config& config, std::string_view text) {
 }
 
 Parsed<void> set_max_feature_level(Config& config, std::string_view text) {
-  const auto level = parse_number(text, 0, store::kFeatureLevel);
+  auto level = parse_number(text, 0, store::kFeatureLevel);
   if (level && *level < store::kMinFeatureLevel) {
     return std::unexpected(
         fmt::format("this release needs level {0}. For a rolling upgrade, first remove the setting from all members "
-                    "with 0.6.0, and "
-                    "then set it to {0}. Or stop all members, and start this release without the setting",
+                    "with 0.6.0, and then set it to {0}. Or stop all members, and start this release without the "
+                    "setting",
                     store::kMinFeatureLevel));
   }
-  return store_parsed(level, config.max_feature_level);
+  return store_parsed(std::move(level), config.max_feature_level);
 }
 
 Parsed<void> set_written_by(Config& config, std::string_view text) {

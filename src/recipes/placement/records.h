@@ -153,8 +153,11 @@ struct DrainRecord {
 
 struct ControllerRecord {
   std::string name;
-  std::string problem{};  // of the last plan
-  bool idle = false;      // with weights or a planner of its own: the plan is carried out
+  std::string problem{};        // of the last plan
+  bool idle = false;            // with weights or a planner of its own: the plan is carried out
+  bool lacks_capacity = false;  // the last plan could not place all replicas within the capacities
+
+  friend bool operator==(const ControllerRecord&, const ControllerRecord&) = default;
 };
 
 // Errors: Invalid, with the limit that is exceeded.
