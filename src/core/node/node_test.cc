@@ -10,6 +10,7 @@
 #include "core/node/state/snapshots.h"
 #include "core/node/testing/cluster.h"
 #include "core/store/snapshot.h"
+#include "foundation/base/check.h"
 
 namespace witan::node {
 namespace {
