@@ -154,15 +154,14 @@ TEST_F(ConsoleTest, NoCallIsServedWhileConsulsAccessControlIsPending) {
   EXPECT_EQ(call("folder").status, 503U);
 }
 
-TEST_F(ConsoleTest, MemberOfAnEarlierReleaseIsReachableAndRarelyAsked) {
-  client.members_now.push_back({.id = MemberId(8), .name = "old"});
+TEST_F(ConsoleTest, MembersWithoutAReportAreProblems) {
+  client.members_now.push_back({.id = MemberId(8), .name = "odd"});
   client.members_now.push_back({.id = MemberId(9), .name = "down"});
   reports[MemberId(8)] = Blob("\x08\x01 a refusal");
-  call("cluster");
   const std::string body = call("cluster").body;
-  EXPECT_THAT(body, HasSubstr(R"("problems":["down does not answer: there is no connection to its peer port"])"));
-  EXPECT_THAT(body, HasSubstr(R"("voters":3,"failures_survived":0)"));
-  EXPECT_EQ(questions, 3);
+  EXPECT_THAT(body, HasSubstr(R"("problems":["down does not answer: there is no connection to its peer port")"));
+  EXPECT_THAT(body, HasSubstr("odd does not answer: its report is unreadable"));
+  EXPECT_EQ(questions, 2);
 }
 
 TEST_F(ConsoleTest, CallsAboveTheLimitAreRefusedUntilOthersEnd) {

@@ -63,13 +63,4 @@ TEST_F(MoveCheckTest, MoveThatTheRecordLacksIsDefendedAfterARestart) {
   EXPECT_EQ(reported, at(2002));
 }
 
-TEST_F(MoveCheckTest, CopyOfAnEarlierReleaseGetsARefusalThatItCanRead) {
-  start_judge();
-  start(original, 1002, 20);
-  start(copy, 2002, 0);
-  EXPECT_EQ(judge->rounds, std::vector<uint64_t>{1002});
-  EXPECT_FALSE(reported);
-  EXPECT_GT(copy->lines.count("stop the copy"), 0u);
-}
-
 }  // namespace witan::peer::move_check_test

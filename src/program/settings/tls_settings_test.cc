@@ -47,18 +47,14 @@ std::string error_of(const Result<Config>& config) { return config ? "accepted" 
 
 std::string with_certificate(const std::string& more) { return "cert-file = 'c'\nkey-file = 'k'\n" + more; }
 
-TEST(LenientSettings, UnusableValuesOfConsulAreWarningsAndTheirNeighboursCount) {
+TEST(ConsulSettings, UnusableValuesStopTheStart) {
   for (const char* const hcl :
        {R"(acl_ttl = "30")", "acl { token_ttl = true }", "acl_down_policy = 1", "acl { down_policy = true }",
         R"(acl { enable_token_persistence = "maybe" })", R"(tls_cipher_suites = ["a", "b"])",
         "tls { defaults { tls_cipher_suites = 1 } }", "tls { https { tls_cipher_suites = 1 } }",
         "tls { internal_rpc { tls_cipher_suites = 1 } }"}) {
-    const Result<Config> config = of_consul(hcl);
-    ASSERT_EQ(error_of(config), "accepted") << hcl;
-    EXPECT_THAT(config->warnings, testing::Contains(HasSubstr("is ignored"))) << hcl;
+    EXPECT_THAT(error_of(of_consul(hcl)), HasSubstr("-hcl, line 1")) << hcl;
   }
-  EXPECT_TRUE(of_consul(R"(acl { token_ttl = "30", down_policy = "deny" })")->consul.options.acl.denies_when_down);
-  EXPECT_FALSE(of_consul(R"(acl { token_ttl = "30", default_policy = "den" })"));
 }
 
 TEST(LenientSettings, UnknownValuesOfZooKeeperAreWarningsUnlessFalseIsUnsafe) {

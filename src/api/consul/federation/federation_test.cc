@@ -23,8 +23,8 @@ TEST(Federation, UsersGrantsSecretsAndLocalTokensAreNotShared) {
   tables.tokens = {{.accessor = "global"}, {.accessor = "local", .local = true}};
   const auth::Tables shared = shared_tables(tables);
   EXPECT_TRUE(shared.users.empty() && shared.settings.secret.empty() && shared.settings.sealing_secret.empty());
-  ASSERT_EQ(std::pair(shared.roles.size(), shared.tokens.size()), std::pair(size_t{1}, size_t{1}));
-  EXPECT_TRUE(shared.roles[0].grants.empty());
+  ASSERT_EQ(std::pair(shared.roles.size(), shared.tokens.size()), std::pair(size_t{2}, size_t{1}));
+  EXPECT_TRUE(shared.roles[0].grants.empty() && shared.roles[1].grants.empty());
   EXPECT_EQ(shared.tokens[0].accessor, "global");
   EXPECT_FALSE(is_shared_key("/witan/mesh/signer"));
 }

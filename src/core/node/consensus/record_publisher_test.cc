@@ -58,12 +58,12 @@ TEST(RecordPublisher, NewAddressWaitsForALeaderThatRecordsIt) {  // core M1e
   bool published = false;
   publisher.publish(moved, [&] { published = true; });
   EXPECT_FALSE(published);
-  member.reply(0, Blob(""));  // as a leader of an older version
+  member.reply(0, Blob(""));
   member.loop.run_for(milliseconds(200));
-  EXPECT_TRUE(published);
-  EXPECT_EQ(member.calls.size(), 1U);
+  EXPECT_FALSE(published);
   member.lead();
   member.loop.run_for(milliseconds(200));
+  EXPECT_TRUE(published);
   EXPECT_EQ(record_of(member.driver.raft().committed_configuration().members[0]).moved_to, moved.peer_urls[0]);
 }
 

@@ -47,18 +47,11 @@ TEST(EtcdFlags, FlagsOverrideVariablesAndAFileReplacesBoth) {
   EXPECT_THAT(config.warnings, ElementsAre(HasSubstr("ETCD_DATA_DIR (beside a file), --name (beside a file)")));
 }
 
-TEST(EtcdFlags, UnusableTuningUnderAKeyWithCapitalsIsAWarning) {
-  const Config config = of_file("Heartbeat-Interval: soon\nElection-Timeout: 2000").value();
-  EXPECT_EQ(config.election, seconds(2));
-  EXPECT_THAT(config.warnings, ElementsAre(HasSubstr("line 1: heartbeat-interval soon")));
+TEST(EtcdFlags, UnusableValueStopsTheStartInAnySpellingOfItsKey) {
+  EXPECT_EQ(of_file("Election-Timeout: 2000").value().election, seconds(2));
   EXPECT_FALSE(of_file("heartbeat-interval: soon"));
-  EXPECT_FALSE(of_file("Initial-Cluster-State: soon"));
-}
-
-TEST(EtcdFlags, UnusableSwitchThatSkipsAVerificationIsAWarning) {
-  const Config config = of_file("peer-transport-security: {skip-client-san-verification: maybe}").value();
-  EXPECT_EQ(config.tls.peers.compared_hosts, os::ComparedHosts::All);
-  EXPECT_THAT(config.warnings, ElementsAre(HasSubstr("expected true or false")));
+  EXPECT_FALSE(of_file("Heartbeat-Interval: soon"));
+  EXPECT_FALSE(of_file("peer-transport-security: {skip-client-san-verification: maybe}"));
 }
 
 TEST(EtcdFlags, EachUrlHasItsOwnTls) {
