@@ -46,9 +46,11 @@ def test_denial_binds_a_manager_of_acls_who_keeps_all_other_rights(stack, tmp_pa
 def test_denial_begins_with_its_feature_level_and_earlier_writes_stay(stack, tmp_path):
     server = new_agent(stack, tmp_path, "s", server=True, bootstrap_expect=1)
     server.options.env = {"WITAN_MAX_FEATURE_LEVEL": "10"}
-    with releases.previous_program():
-        manager = token_with(server.start().wait_ready(), "manager", MANAGER)
+    upgraded, server.program = server.program, tmp_path / "consul"
+    server.program.symlink_to(releases.program(releases.PREVIOUS))
+    manager = token_with(server.start().wait_ready(), "manager", MANAGER)
     server.ask("PUT", "kv/vault/key", "early", manager)
+    server.program = upgraded
     for variables in ({}, {"WITAN_SNAPSHOT_ENTRIES": "1"}, {}):
         server.options.env = variables
         server.restart()

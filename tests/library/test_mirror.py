@@ -679,11 +679,12 @@ def test_released_mirror_closes_no_loop_and_leaves_a_promoted_copy_alone(pair, r
     run(*pair.words, "--promote", "--no-wait")
     pair.copy.put(b"/a/x", b"new")
     pair.source.put(b"/a/x", b"old")
-    running.says("promoted")
+    assert running.wait_exit() == 1
     for flags in (["--overwrite", "--once"], ["--verify", "--repair"]):
         assert pair.start(flags[0], releases.program(release), *pair.words, *flags).wait_exit() == 1
     assert pair.copy.value(b"/a/x") == b"new"
     run(*pair.words, "--demote", "--overwrite")
+    running.start()
     pair.source.put(b"/a/later")
     eventually(pair.is_equal)
 
@@ -691,6 +692,7 @@ def test_released_mirror_closes_no_loop_and_leaves_a_promoted_copy_alone(pair, r
 @pytest.mark.accept
 @pytest.mark.released
 def test_released_mirror_and_this_one_continue_each_others_copy(pair):
+    pair.source.put(b"/a/first")
     run(*pair.words, "--once")
     released = pair.start("released", releases.program(releases.PREVIOUS), *pair.words).says("continuing")
     pair.source.put(b"/a/by the release")

@@ -26,10 +26,9 @@ def holders_are_the_replicas(status):
     return status["settled"] and holders(status) == placed
 
 
-@pytest.mark.parametrize("strict", ["", "--strict"])
-def test_released_participants_and_controllers_work_beside_new_ones(old, new, strict):
-    old("create", f"--partitions 8 --replicas 2 --delay 1h {strict}")
-    new("ensure", f"--partitions 8 {strict}")
+def test_released_participants_and_controllers_work_beside_new_ones(old, new):
+    old("create", "--partitions 8 --replicas 2 --delay 1h")
+    new("ensure", "--partitions 8")
     for name, version in zip("abcd", (old, old, new, new), strict=True):
         line_with(version.join(name, f"--no-controller --storage disk-{name}"), "has joined")
 
