@@ -10,6 +10,7 @@
 #include <witan/context.h>
 #include <witan/participant.h>
 #include <witan/router.h>
+#include <witan/troubles.h>
 
 #include <deque>
 #include <filesystem>
@@ -319,6 +320,7 @@ Result<witan::Client> connect(const Options& options) {
 
 Result<> run_participant(const witan::Client& client, const Options& options) {
   const std::stop_token stop = stop_on_signals();
+  witan::keep_trying(client);  // a participant may be restarted while a quota is full
   const witan::Placement placement(client, kPlacement);
   // Creates the placement at the first start. Later starts keep an operator's settings.
   const auto ensured = placement.ensure({.partitions = kPartitions, .replicas = kReplicas},

@@ -20,7 +20,7 @@ def test_only_a_reader_of_the_group_can_call_its_member(recommended):
     app.start(f"witan group join {GROUP} --id s1 -- tr a-z A-Z")
     app.logs(" is a member of ")
     host, port = app.log().partition(" is a member of ")[2].splitlines()[0].split()[-1].split(":")
-    assert host == app.address
+    assert host == app.address and "--listen" not in app.log()
     address = tunnel(recommended.operator, host, int(port))
     options = [("grpc.enable_http_proxy", 0), ("grpc.ssl_target_name_override", "witan-member")]
 
@@ -34,6 +34,14 @@ def test_only_a_reader_of_the_group_can_call_its_member(recommended):
     rival = recommended.application("search", "rival")
     rival.start(f"witan group join {GROUP} --id s1 -- cat")
     rival.logs("another program has the id s1")
+
+    # The rival has started, so a full quota only delays its join.
+    root = recommended.operator.etcd()
+    root.call("Alarm", action="ACTIVATE", alarm="NOSPACE", memberID=1)
+    app.stop()
+    rival.logs("database space exceeded")
+    root.call("Alarm", action="DEACTIVATE", alarm="NOSPACE", memberID=1)
+    rival.logs(" is a member of ")
 
 
 def test_openssl_without_providers_is_an_error(recommended):

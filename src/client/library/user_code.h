@@ -34,7 +34,8 @@ std::optional<std::string> exception_of(Code code) {
 
 // Writes to standard error. Uses write(), because the program may hold the lock of stderr.
 inline void print_line(std::string_view text) {
-  const std::string line = fmt::format("witan: {}\n", printable(text));
+  constexpr std::string_view kPrefix = "witan: ";  // some errors of the server have it already
+  const std::string line = fmt::format("{}{}\n", text.starts_with(kPrefix) ? "" : kPrefix, printable(text));
   [[maybe_unused]] const ssize_t written = ::write(STDERR_FILENO, line.data(), line.size());
 }
 

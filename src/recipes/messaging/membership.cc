@@ -98,7 +98,8 @@ void Membership::proceed() {
   if (attempt_->incarnation != 0) return verify();
   if (attempt_->in_doubt) return claim();
   if (const client::KeyValue* key = follower_.table().obstacle(self_.id, lease)) {
-    if (key->lease != 0) return;
+    has_waited_ = key->lease != 0;
+    if (has_waited_) return;
     return handlers_.on_refused(
         {Code::Refused,
          fmt::format("the key {} has no lease, so it would block the id for ever: delete it", key->key)});

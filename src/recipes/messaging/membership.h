@@ -40,6 +40,8 @@ class Membership {
   void leave(Task done);
   // Whether a key of another member keeps the program from joining.
   bool is_id_taken() const;
+  // Whether the join has ever waited for another member to give the id up.
+  bool has_waited() const { return has_waited_; }
   // Describes why the program is no member yet.
   std::string obstacle() const;
 
@@ -75,6 +77,7 @@ class Membership {
   std::optional<Attempt> attempt_;
   bool busy_ = false;  // with a request of attempt_, or with a pause
   bool left_ = false;
+  bool has_waited_ = false;
   client::Backoff backoff_;
   env::Timer timer_;
   Guard guard_;

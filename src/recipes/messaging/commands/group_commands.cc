@@ -135,9 +135,6 @@ int join_group(const Client& client, const ClientCommand& command, const Argumen
   options.concurrency = static_cast<size_t>(arguments.number("--concurrency", 8));
   if (const Result<> found = os::find_program(arguments.program[0]); !found) return fail_program(found.error());
   if (const Result<> found = check_start(client); !found) return fail_reading(command, "join " + name, found.error());
-  // The default stays on loopback, because a port without TLS is open to every caller.
-  if (command.connection.context && !arguments.has("--listen") && !arguments.has("--advertise"))
-    print_error("witan: only this machine can call the member; for others, add --listen 0.0.0.0:0 and see --call-cert");
   const Messenger node(Session(client, arguments.duration("--ttl", seconds(10))), name, options);
   node.handle("*", [jobs = GroupJobs{arguments.program, options.id}](const Request& call) { return jobs.run(call); });
   const Watch events = node.subscribe([json = command.json](const Result<GroupEvent>& event) {
@@ -154,8 +151,6 @@ int join_group(const Client& client, const ClientCommand& command, const Argumen
     fail_without_advice("join " + name, start->result.error());
     return start->result.error().code == Code::Timeout ? kNotObtained : kError;
   }
-  // No refusal ends a member, so no refusal may end the printing of its events either.
-  keep_trying(client);
   print_error(fmt::format("witan: {} is a member of {} at {}", options.id, name, start->result->address));
   while (signal == 0) signal = wait_for_end_signal(signals, Duration::max());
 

@@ -67,9 +67,12 @@ void MessengerControl::on_view_refused(const Error& error) {
   on_start_refused(error);
 }
 
+// A join that has waited for its id has started, because the cluster has accepted its first requests.
 void MessengerControl::on_start_refused(const Error& error) {
   last_refusal_ = error.message;
-  if (!session_.api().resumption().waits(error, client::Life::Starting)) end_start(error);
+  const bool has_started = membership_ != nullptr && membership_->has_waited();
+  if (!session_.api().resumption().waits(error, has_started ? client::Life::Running : client::Life::Starting))
+    end_start(error);
 }
 
 void MessengerControl::end_start(Result<Peer> result) {
