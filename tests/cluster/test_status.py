@@ -8,6 +8,7 @@ import threading
 import time
 
 import client
+import conditions
 import harness
 
 
@@ -43,7 +44,7 @@ def test_status_with_a_killed_member(make_cluster):
     assert members["n3"]["address"] == cluster[2].endpoint
     assert {members[name]["role"] for name in ("n1", "n2")} == {"leader", "follower"}
     assert all(abs(members[name]["clock_difference_ms"]) < 2000 for name in ("n1", "n2"))
-    assert [c for c in seen["complaints"] if c.startswith("n3 does not answer: ")] == seen["complaints"]
+    assert all(one["text"].startswith("n3 does not answer: ") for one in conditions.problems_in(seen))
 
     cluster[1].kill()  # the last one may not have noticed yet that it leads nobody
     code, text, took = status("--endpoints", cluster[0].endpoint)

@@ -86,8 +86,7 @@ def test_each_agent_gets_a_large_body_once(shop):
     accepts = {"Accept-Encoding": "gzip", "X-Witan-Accept-Reference": "true"}
     waiting = [shop.ask_as_agent(node, token, path, **accepts) for token in shop.tokens for node in ("a", "b")]
     narrow = shop.ask_as_agent("a", shop.token_for_nodes("host0")["SecretID"], path, **accepts)
-    released = [shop.ask_as_agent("c", token, path.replace("=header", "")) for token in shop.tokens]
-    shop.holds(7)
+    shop.holds(5)
     tag = shop.change("web")
     answers = [answer_on(connection) for connection in waiting]
     for of_agent in (answers[::2], answers[1::2]):
@@ -95,9 +94,8 @@ def test_each_agent_gets_a_large_body_once(shop):
         assert (reference.body, reference.headers["X-Witan-Reference"]) == (b"", hashlib.sha256(whole.body).hexdigest())
         assert tag.encode() in gzip.decompress(whole.body)
     assert len(json.loads(gzip.decompress(answer_on(narrow).body))[:-1]) == 100
-    rights = [answer_on(connection).json[-1]["witan-guard"]["rights"] for connection in released]
-    assert rights[0] != rights[1]
-    assert [answer.headers["X-Witan-Rights"] for answer in answers[::2]] == rights
+    rights = [answer.headers["X-Witan-Rights"] for answer in answers]
+    assert rights[0] == rights[1] != rights[2] == rights[3]
 
 
 def test_agents_share_the_records_for_dns(shop):

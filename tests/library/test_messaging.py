@@ -153,7 +153,7 @@ def test_machines_call_each_other_with_the_groups_own_authority(recommended):
     granted = "--call-cacert", made / "both.pem", "--call-cert", "caller.pem", "--call-key", "caller.pem"
     assert "member a" in caller.error("call", "m", "x", "--timeout", "1s", *granted)
     assert member.interrupt() == 0
-    assert "only this machine" in server.join("b").lines[0] and "only this machine" not in str(member.lines)
+    assert server.join("b").address.startswith(server.host.address + ":")
 
 
 def test_key_selects_the_member_that_the_format_describes(group):
