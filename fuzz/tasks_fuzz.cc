@@ -40,7 +40,7 @@ void parse(std::string_view value) {
   if (const auto timetable = Timetable::parse(value)) {
     const Zone zone = timetable->zone_name().empty() ? Zone() : *find_zone("E");
     CHECK(timetable->latest(kNow, zone) <= kNow && kNow < timetable->next(kNow, zone));
-    CHECK(Timetable::parse(timetable->portable_text()).value().next(kNow, zone) == timetable->next(kNow, zone));
+    CHECK(Timetable::parse(timetable->text()).value() == *timetable);
   }
 }
 

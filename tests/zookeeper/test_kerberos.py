@@ -12,7 +12,6 @@ import harness
 import zk_client as zk
 import zookeeper_server
 from clients.commands import witan
-from earlier import releases
 from foreign import zoo_cfg
 from waiting import eventually
 

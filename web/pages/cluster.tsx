@@ -60,7 +60,7 @@ const CHART_SPAN_MS = 10 * 60_000;
 let samples: Sample[] = []; // kept while other pages are open
 
 async function readCluster(): Promise<Cluster> {
-  const answer = await call<{ self: string; status: Status; charts: Histograms }>("cluster");
+  const answer = await call<Omit<Cluster, "samples"> & { charts: Histograms }>("cluster");
   const at = Date.now();
   samples = [...samples.filter((sample) => sample.at > at - CHART_SPAN_MS), { at, members: answer.charts }];
   return { ...answer, samples };
