@@ -8,6 +8,7 @@
 #include "core/node/calls.h"
 #include "core/peer/codec.h"
 #include "core/peer/frame.h"
+#include "core/store/feature_level.h"
 #include "simulation/sim/cluster_key.h"
 #include "simulation/sim/world.h"
 
@@ -21,7 +22,8 @@ namespace {
 
 Chain hello_of(Purpose purpose, uint64_t cluster, MemberId from, uint64_t to) {
   return make_frame(FrameType::Hello, peer::encode(peer::Greeting{.purpose = purpose,
-                                                                  .hello = {.cluster_id = cluster,
+                                                                  .hello = {.feature_level = store::kFeatureLevel,
+                                                                            .cluster_id = cluster,
                                                                             .member = from,
                                                                             .target = MemberId(to),
                                                                             .directory_uuid = "a stranger's",
